@@ -48,6 +48,16 @@ int sr_err_prefix(struct sr_err *err, const char *format, ...)
         }                                                                                          \
     })
 
+/* Like SR_TRY, but first adds context to a failure, as sr_err_prefix(@err, ...) does. */
+#define SR_TRY_PREFIX(call, err, ...)                                                              \
+    ({                                                                                             \
+        int sr_tried = (call);                                                                     \
+        if (sr_tried != SR_OK) {                                                                   \
+            (void)sr_err_prefix(err, __VA_ARGS__);                                                 \
+            return sr_tried;                                                                       \
+        }                                                                                          \
+    })
+
 /* Shows the analyzer, which sees one file at a time, that these functions never return SR_OK. */
 #ifdef __clang_analyzer__
 static inline int sr_err_not_ok(int status)

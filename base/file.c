@@ -94,21 +94,25 @@ int sr_file_write(const char *path, const void *data, size_t size, struct sr_err
     return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, failed, "write %s", path);
 }
 
+static int write_and_rename(const char *temp_path, const char *path, const void *data, size_t size,
+                            struct sr_err *err)
+{
+    SR_TRY(sr_file_write(temp_path, data, size, err));
+    return rename(temp_path, path) == 0 ? SR_OK
+                                        : sr_err_errno(err, SR_IO, errno, "rename %s", temp_path);
+}
+
 int sr_file_replace(const char *path, const void *data, size_t size, struct sr_err *err)
 {
     size_t length = strlen(path) + sizeof(".new");
     SR_AUTO_PTR(sr_free) char *temp_path = sr_alloc(length);
     snprintf(temp_path, length, "%s.new", path);
-    int status = sr_file_write(temp_path, data, size, err);
-    if (status == SR_OK && rename(temp_path, path) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "rename %s", temp_path);
-    }
-    if (status == SR_OK) {
-        SR_TRY(sr_file_sync_parent(path, err));
-    } else {
+    int status = write_and_rename(temp_path, path, data, size, err);
+    if (status != SR_OK) {
         (void)unlink(temp_path);
+        return status;
     }
-    return status;
+    return sr_file_sync_parent(path, err);
 }
 
 int sr_file_verify_open(const char *path, int fd, struct sr_err *err)

@@ -34,6 +34,16 @@ static inline void sr_wipe_guard_close(const struct sr_wipe_guard *guard)
     __attribute__((cleanup(sr_wipe_guard_close), unused))                                          \
     const struct sr_wipe_guard variable##_guard = {&(variable), sizeof(variable)}
 
+static inline void sr_wipe_guard_free(const struct sr_wipe_guard *guard)
+{
+    sr_secret_free(guard->memory, guard->size);
+}
+
+/* Calls sr_secret_free(@pointer, @size) at the end of the scope. */
+#define SR_AUTO_SECRET_FREE(pointer, size)                                                         \
+    __attribute__((cleanup(sr_wipe_guard_free), unused))                                           \
+    const struct sr_wipe_guard pointer##_guard = {(pointer), (size)}
+
 /* Disables core dumps and ptrace by the same user. Call it first in main. */
 void sr_secret_protect_process(void);
 

@@ -3,6 +3,7 @@
  * Runs the command in its own process group and reads its output from a pipe.
  */
 #include "base/shell.h"
+#include "base/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -132,12 +133,10 @@ int sr_shell_run(const char *command, const atomic_bool *canceled, char *text, s
         return sr_err_errno(err, sr_err_is_shortage(errno) ? SR_AGAIN : SR_REJECTED, errno,
                             "command");
     }
+    SR_AUTO(sr_fd_close) int output = ends[0];
     int status = spawn(command, ends[1], &child, err);
     close(ends[1]);
-    if (status == SR_OK) {
-        status = read_output(ends[0], deadline_ns, canceled, text, capacity, ret_size, err);
-        status = reap(child, status, deadline_ns, canceled, err);
-    }
-    close(ends[0]);
-    return status;
+    SR_TRY(status);
+    status = read_output(output, deadline_ns, canceled, text, capacity, ret_size, err);
+    return reap(child, status, deadline_ns, canceled, err);
 }

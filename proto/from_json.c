@@ -358,6 +358,16 @@ static bool is_blank(struct sr_bytes text)
     return text.size == 0;
 }
 
+static int parse_and_pack(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes json,
+                          struct packer *packer, struct sr_err *err)
+{
+    SR_TRY(sr_json_parse(json, &packer->tree, err));
+    if (!json_is_null(packer->tree.root)) {
+        SR_TRY(pack_message(packer, descriptor, packer->tree.root));
+    }
+    return SR_OK;
+}
+
 int sr_from_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes json,
                  struct sr_buf *out, struct sr_err *err)
 {
@@ -369,10 +379,7 @@ int sr_from_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes j
                             .err = err,
                             .rejects_unknown =
                                 strcmp(descriptor->package_name, "strongroom.v1") == 0};
-    int status = sr_json_parse(json, &packer.tree, err);
-    if (status == SR_OK && !json_is_null(packer.tree.root)) {
-        status = pack_message(&packer, descriptor, packer.tree.root);
-    }
+    int status = parse_and_pack(descriptor, json, &packer, err);
     if (status != SR_OK) {
         out->size = before;
     }

@@ -95,26 +95,30 @@ static bool parse_links(struct sr_audit_checkpoint *checkpoint)
     return checkpoint->message->n_links > 0;
 }
 
+static int unpack_checkpoint(struct sr_bytes document, struct sr_audit_checkpoint *ret,
+                             struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
+    size_t size = 0;
+    SR_TRY(sr_signed_open(CHECKPOINT_LABEL, document, &payload, &size, ret->signer, err));
+    ret->message = strongroom__v1__audit_checkpoint__unpack(NULL, size, payload);
+    if (ret->message != NULL && ret->message->prune_record.len > 0) {
+        SR_TRY(sr_audit_prune_record_open(ret->message->prune_record, &ret->prune_record, err));
+    }
+    if (ret->message != NULL && ret->message->expiry_record.len > 0) {
+        SR_TRY(sr_audit_prune_record_open(ret->message->expiry_record, &ret->expiry, err));
+    }
+    if (ret->message == NULL || !parse_links(ret)) {
+        return sr_err_set(err, SR_CORRUPT, "edited: malformed payload");
+    }
+    return SR_OK;
+}
+
 int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoint *ret,
                              struct sr_err *err)
 {
-    uint8_t *payload = NULL;
-    size_t size = 0;
     *ret = (struct sr_audit_checkpoint){0};
-    int status = sr_signed_open(CHECKPOINT_LABEL, document, &payload, &size, ret->signer, err);
-    if (status == SR_OK) {
-        ret->message = strongroom__v1__audit_checkpoint__unpack(NULL, size, payload);
-    }
-    sr_free(payload);
-    if (ret->message != NULL && ret->message->prune_record.len > 0) {
-        status = sr_audit_prune_record_open(ret->message->prune_record, &ret->prune_record, err);
-    }
-    if (status == SR_OK && ret->message != NULL && ret->message->expiry_record.len > 0) {
-        status = sr_audit_prune_record_open(ret->message->expiry_record, &ret->expiry, err);
-    }
-    if (status == SR_OK && (ret->message == NULL || !parse_links(ret))) {
-        status = sr_err_set(err, SR_CORRUPT, "edited: malformed payload");
-    }
+    int status = unpack_checkpoint(document, ret, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "in the checkpoint");
 }
 

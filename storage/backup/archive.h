@@ -125,6 +125,7 @@ int sr_archive_reader_next(struct sr_archive_reader *reader, struct sr_snapshot_
 /* Gets the archive's metadata. Call this after the last chunk. */
 void sr_archive_reader_info(const struct sr_archive_reader *reader, struct sr_archive_info *ret);
 void sr_archive_reader_close(struct sr_archive_reader *reader); /* wipes; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_archive_reader_close, struct sr_archive_reader *);
 
 /* Reads the entire archive and checks the order, bounds, and counts of all records. Nothing is
  * stored. Fails like the reader. */

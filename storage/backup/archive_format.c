@@ -107,22 +107,19 @@ int sr_archive_cipher_init(struct sr_archive_cipher *cipher,
 {
     struct sr_bytes salt = {header.data + SALT_AT, SR_SALT_BYTES};
     uint8_t key[SR_KEY_BYTES];
-    int status;
+    SR_AUTO_WIPE(key);
 
     if (EVP_Digest(header.data, header.size, cipher->header_hash, NULL, EVP_sha256(), NULL) != 1) {
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }
-    status =
-        sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err);
-    if (status == SR_OK) {
-        cipher->aead = sr_aead_new(key);
-        cipher->digest_key = sr_secret_alloc(SR_KEY_BYTES);
-        status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt,
-                         sr_bytes_of(DIGEST_LABEL), cipher->digest_key, err);
-    }
+    SR_TRY(
+        sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err));
+    cipher->aead = sr_aead_new(key);
+    cipher->digest_key = sr_secret_alloc(SR_KEY_BYTES);
+    SR_TRY(sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(DIGEST_LABEL),
+                   cipher->digest_key, err));
     cipher->block = 0;
-    sr_secret_wipe(key, sizeof(key));
-    return status;
+    return SR_OK;
 }
 
 static int key_hash(const struct sr_archive_cipher *cipher, const char *purpose,

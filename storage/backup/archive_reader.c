@@ -87,14 +87,11 @@ static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive
     struct sr_bytes wrapped = {packed->data + SR_ARCHIVE_HEADER_BYTES,
                                packed->size - SR_ARCHIVE_HEADER_BYTES};
     uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
-    int status = keys->unwrap(keys->arg, wrapped, context, archive_key, err);
+    SR_AUTO_SECRET_FREE(archive_key, SR_KEY_BYTES);
+    SR_TRY(keys->unwrap(keys->arg, wrapped, context, archive_key, err));
 
-    if (status == SR_OK) {
-        status = sr_archive_cipher_init(&reader->cipher, archive_key,
-                                        (struct sr_bytes){packed->data, packed->size}, err);
-    }
-    sr_secret_free(archive_key, SR_KEY_BYTES);
-    return status;
+    return sr_archive_cipher_init(&reader->cipher, archive_key,
+                                  (struct sr_bytes){packed->data, packed->size}, err);
 }
 
 static int open_zstd(struct sr_archive_reader *reader, struct sr_err *err)
@@ -113,25 +110,16 @@ int sr_archive_reader_open(const struct sr_archive_source *source,
                            const struct sr_archive_keys *keys, struct sr_archive_reader **ret,
                            struct sr_err *err)
 {
+    SR_AUTO_PTR(sr_archive_reader_close)
     struct sr_archive_reader *reader = sr_zalloc(sizeof(*reader));
-    struct sr_buf packed = {0};
-    int status;
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
 
     reader->source = source;
-    status = read_header(reader, &packed, err);
-    if (status == SR_OK) {
-        status = init_cipher(reader, keys, &packed, err);
-    }
-    if (status == SR_OK) {
-        status = open_zstd(reader, err);
-    }
-    sr_buf_close(&packed);
-    if (status != SR_OK) {
-        sr_archive_reader_close(reader);
-        return sr_err_prefix(err, "read an archive");
-    }
+    SR_TRY_PREFIX(read_header(reader, &packed, err), err, "read an archive");
+    SR_TRY_PREFIX(init_cipher(reader, keys, &packed, err), err, "read an archive");
+    SR_TRY_PREFIX(open_zstd(reader, err), err, "read an archive");
     sr_archive_check_begin(&reader->check, &reader->header);
-    *ret = reader;
+    *ret = SR_TAKE(reader);
     return SR_OK;
 }
 
@@ -186,12 +174,10 @@ static int read_block(struct sr_archive_reader *reader, struct sr_err *err)
         return sr_err_set(err, SR_CORRUPT, "it has %zu bytes", size);
     }
     update_high_water(&reader->block_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
-    int status = get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err);
-    if (status == SR_OK) {
-        status = sr_archive_block_decrypt(&reader->cipher, reader->block, err);
-    }
+    SR_TRY(get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err));
+    SR_TRY(sr_archive_block_decrypt(&reader->cipher, reader->block, err));
     reader->in = (ZSTD_inBuffer){bytes, size, 0};
-    return status;
+    return SR_OK;
 }
 
 /* The library also reads formats from before the standard. Their decoders are old and little
@@ -209,16 +195,15 @@ static int check_frame(const ZSTD_inBuffer *in, struct sr_err *err)
 static int next_block(struct sr_archive_reader *reader, struct sr_err *err)
 {
     uint64_t number = reader->cipher.block;
-    int status;
 
     if (reader->last_block) {
         return sr_err_set(err, SR_CORRUPT, "its stream ends early");
     }
-    status = read_block(reader, err);
-    if (status == SR_OK && number == 0) {
-        status = check_frame(&reader->in, err);
+    SR_TRY_PREFIX(read_block(reader, err), err, "block %llu", (unsigned long long)number);
+    if (number == 0) {
+        SR_TRY_PREFIX(check_frame(&reader->in, err), err, "block %llu", (unsigned long long)number);
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "block %llu", (unsigned long long)number);
+    return SR_OK;
 }
 
 /* ---- The stream ---- */

@@ -48,38 +48,33 @@ static int make_header(const struct sr_archive_header *header, const struct sr_a
                        struct sr_err *err)
 {
     uint8_t salt[SR_SALT_BYTES];
-    struct sr_buf wrapped = {0};
-    int status;
+    SR_AUTO(sr_buf_close) struct sr_buf wrapped = {0};
 
     sr_random_bytes(salt, sizeof(salt));
     sr_archive_header_pack(header, salt, out);
-    status =
-        keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err);
-    if (status == SR_OK && wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
-        status = sr_err_set(err, SR_LIMIT, "wrapped keys are too large: %zu bytes", wrapped.size);
+    SR_TRY(
+        keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err));
+    if (wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
+        return sr_err_set(err, SR_LIMIT, "wrapped keys are too large: %zu bytes", wrapped.size);
     }
     sr_buf_append_u32(out, (uint32_t)wrapped.size);
     sr_buf_append(out, wrapped.data, wrapped.size);
-    sr_buf_close(&wrapped);
-    return status;
+    return SR_OK;
 }
 
 static int begin_archive(struct writer *writer, struct sr_archive_header *header,
                          const struct sr_archive_keys *keys, struct sr_err *err)
 {
     uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
+    SR_AUTO_SECRET_FREE(archive_key, SR_KEY_BYTES);
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
 
     sr_random_bytes(archive_key, SR_KEY_BYTES);
     sr_random_bytes(header->id, sizeof(header->id));
     sr_archive_check_begin(&writer->check, header);
-    int status = make_header(header, keys, archive_key, &packed, err);
-    if (status == SR_OK) {
-        status = sr_archive_cipher_init(&writer->cipher, archive_key,
-                                        (struct sr_bytes){packed.data, packed.size}, err);
-    }
-    sr_secret_free(archive_key, SR_KEY_BYTES);
-    SR_TRY(status);
+    SR_TRY(make_header(header, keys, archive_key, &packed, err));
+    SR_TRY(sr_archive_cipher_init(&writer->cipher, archive_key,
+                                  (struct sr_bytes){packed.data, packed.size}, err));
     return put_bytes(writer, packed.data, packed.size, err);
 }
 
@@ -207,27 +202,28 @@ static int write_stream(struct writer *writer, struct stream *stream, struct sr_
     return end_archive(writer, err);
 }
 
+static int write_content(struct stream *stream, struct sr_archive_header *header,
+                         const struct sr_archive_options *options,
+                         const struct sr_archive_sink *sink, struct writer *writer,
+                         struct sr_archive_info *ret, struct sr_err *err)
+{
+    SR_TRY(writer_init(writer, options, sink, err));
+
+    SR_TRY(begin_archive(writer, header, options->keys, err));
+    SR_TRY(write_stream(writer, stream, err));
+    SR_TRY(sr_archive_key_hashes(&writer->cipher, &writer->check.info, err));
+    *ret = writer->check.info;
+    ret->bytes = writer->bytes;
+    return SR_OK;
+}
+
 static int write_archive(struct stream *stream, struct sr_archive_header *header,
                          const struct sr_archive_options *options,
                          const struct sr_archive_sink *sink, struct sr_archive_info *ret,
                          struct sr_err *err)
 {
     struct writer writer;
-    int status = writer_init(&writer, options, sink, err);
-
-    if (status == SR_OK) {
-        status = begin_archive(&writer, header, options->keys, err);
-    }
-    if (status == SR_OK) {
-        status = write_stream(&writer, stream, err);
-    }
-    if (status == SR_OK) {
-        status = sr_archive_key_hashes(&writer.cipher, &writer.check.info, err);
-    }
-    if (status == SR_OK) {
-        *ret = writer.check.info;
-        ret->bytes = writer.bytes;
-    }
+    int status = write_content(stream, header, options, sink, &writer, ret, err);
     writer_close(&writer);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "write an archive");
 }

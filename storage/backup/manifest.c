@@ -344,15 +344,13 @@ int sr_manifest_sign(const Strongroom__Manifest *manifest, const uint8_t seed[SR
                      struct sr_err *err)
 {
     size_t before = ret_file->size;
-    int status = validate_manifest(manifest, err);
-    if (status == SR_OK) {
-        status = sign(MANIFEST_LABEL, &manifest->base, seed, ret_file, err);
-    }
-    if (status == SR_OK) {
-        status = sr_sha256((struct sr_bytes){ret_file->data + before, ret_file->size - before},
-                           ret_sha256, err);
-    }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "sign a manifest");
+    SR_TRY_PREFIX(validate_manifest(manifest, err), err, "sign a manifest");
+    SR_TRY_PREFIX(sign(MANIFEST_LABEL, &manifest->base, seed, ret_file, err), err,
+                  "sign a manifest");
+    SR_TRY_PREFIX(sr_sha256((struct sr_bytes){ret_file->data + before, ret_file->size - before},
+                            ret_sha256, err),
+                  err, "sign a manifest");
+    return SR_OK;
 }
 
 /* ---- Reading ---- */
@@ -518,11 +516,10 @@ int sr_test_result_sign(const Strongroom__RestoreTestResult *result,
                         const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file,
                         struct sr_err *err)
 {
-    int status = validate_test_result(result, err);
-    if (status == SR_OK) {
-        status = sign(TEST_RESULT_LABEL, &result->base, seed, ret_file, err);
-    }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "sign a restore test result");
+    SR_TRY_PREFIX(validate_test_result(result, err), err, "sign a restore test result");
+    SR_TRY_PREFIX(sign(TEST_RESULT_LABEL, &result->base, seed, ret_file, err), err,
+                  "sign a restore test result");
+    return SR_OK;
 }
 
 static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
@@ -540,6 +537,26 @@ static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
                       signer);
 }
 
+static int check_test_result(const Strongroom__RestoreTestResult *result, uint64_t cluster_id,
+                             struct sr_err *err)
+{
+    if (result->base.n_unknown_fields > 0) {
+        return sr_err_set(err, SR_FORMAT, "it has a field that this version does not support");
+    }
+    int status = validate_test_result(result, err);
+    if (status == SR_INVALID) {
+        (void)sr_err_prefix(err, "malformed");
+        return SR_CORRUPT;
+    }
+    SR_TRY(status);
+    if (cluster_id != 0 && result->cluster_id != cluster_id) {
+        return sr_err_set(err, SR_REJECTED,
+                          "foreign: it belongs to cluster %016" PRIx64 ", not to %016" PRIx64,
+                          result->cluster_id, cluster_id);
+    }
+    return SR_OK;
+}
+
 static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id,
                               Strongroom__RestoreTestResult **ret, struct sr_err *err)
 {
@@ -552,18 +569,7 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id,
         return sr_err_set(err, SR_CORRUPT,
                           "malformed: the signed payload is not a restore test result");
     }
-    status = result->base.n_unknown_fields > 0
-                 ? sr_err_set(err, SR_FORMAT, "it has a field that this version does not support")
-                 : validate_test_result(result, err);
-    if (status == SR_INVALID) {
-        status = SR_CORRUPT;
-        (void)sr_err_prefix(err, "malformed");
-    }
-    if (status == SR_OK && cluster_id != 0 && result->cluster_id != cluster_id) {
-        status = sr_err_set(err, SR_REJECTED,
-                            "foreign: it belongs to cluster %016" PRIx64 ", not to %016" PRIx64,
-                            result->cluster_id, cluster_id);
-    }
+    status = check_test_result(result, cluster_id, err);
     if (status != SR_OK) {
         strongroom__restore_test_result__free_unpacked(result, NULL);
         return status;
@@ -572,22 +578,24 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id,
     return SR_OK;
 }
 
+static int verify_test_result(struct sr_bytes file, uint64_t cluster_id,
+                              const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
+                              Strongroom__RestoreTestResult **ret, struct sr_err *err)
+{
+    uint8_t key[SR_SIGNING_BYTES];
+    SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
+    size_t size = 0;
+    SR_TRY(sr_signed_open(TEST_RESULT_LABEL, file, &payload, &size, key, err));
+    SR_TRY(check_tester(key, keys, key_count, err));
+    return unpack_test_result((struct sr_bytes){payload, size}, cluster_id, ret, err);
+}
+
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                         const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                         Strongroom__RestoreTestResult **ret, struct sr_err *err)
 {
-    uint8_t key[SR_SIGNING_BYTES];
-    uint8_t *payload = NULL;
-    size_t size = 0;
     struct sr_err local = {0};
-    int status = sr_signed_open(TEST_RESULT_LABEL, file, &payload, &size, key, &local);
-    if (status == SR_OK) {
-        status = check_tester(key, keys, key_count, &local);
-    }
-    if (status == SR_OK) {
-        status = unpack_test_result((struct sr_bytes){payload, size}, cluster_id, ret, &local);
-    }
-    sr_free(payload);
+    int status = verify_test_result(file, cluster_id, keys, key_count, ret, &local);
     return status == SR_OK ? SR_OK
                            : sr_err_set(err, status, "restore test result: %.480s", local.text);
 }

@@ -202,23 +202,20 @@ int sr_object_open(const char *name, const char *fingerprint,
     }
     file->size -= size + 4;
     uint8_t signer[SR_SIGNING_BYTES];
-    uint8_t *payload = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
     SR_TRY(sr_signed_open(LABEL, (struct sr_bytes){file->data + file->size, size}, &payload, &size,
                           signer, err));
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_SIGNED_BYTES_MAX);
     const Strongroom__SubjectKeys *body = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
         &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
-    int status =
-        body != NULL &&
-                (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
-            ? check_body(body, name, file, err)
-            : sr_err_set(err, SR_CORRUPT,
-                         "foreign: it is signed by another key, or written by a newer version");
-    if (status == SR_OK && keyring != NULL) {
-        status = decrypt(body, signer, keyring, file, err);
+    SR_TRY(body != NULL &&
+                   (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
+               ? check_body(body, name, file, err)
+               : sr_err_set(err, SR_CORRUPT,
+                            "foreign: it is signed by another key, or written by a newer version"));
+    if (keyring != NULL) {
+        SR_TRY(decrypt(body, signer, keyring, file, err));
     }
-    sr_arena_close(&arena);
-    sr_free(payload);
-    return status;
+    return SR_OK;
 }

@@ -41,21 +41,18 @@ enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
                             struct sr_backup_secret **ret, struct sr_err *err)
 {
+    SR_AUTO_PTR(sr_backup_secret_free)
     struct sr_backup_secret *secret = sr_secret_alloc(sizeof(*secret));
     uint8_t id[SR_KEY_BYTES];
     memcpy(secret->signing_seed, packed, SR_SIGNING_BYTES);
     memcpy(secret->wrapping_key, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
-    int status = sr_ed25519_public(secret->signing_seed, secret->public_key, err);
-    if (status == SR_OK) {
-        status = sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
-                         (struct sr_bytes){0}, sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err);
-    }
-    if (status != SR_OK) {
-        sr_backup_secret_free(secret);
-        return sr_err_prefix(err, "backup secret");
-    }
+    SR_TRY_PREFIX(sr_ed25519_public(secret->signing_seed, secret->public_key, err), err,
+                  "backup secret");
+    SR_TRY_PREFIX(sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
+                          (struct sr_bytes){0}, sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err),
+                  err, "backup secret");
     memcpy(secret->wrapping_key_id, id, SR_KEY_ID_BYTES);
-    *ret = secret;
+    *ret = SR_TAKE(secret);
     return SR_OK;
 }
 
@@ -155,6 +152,7 @@ static int wrap_recovery(const struct sr_recovery_public *recovery,
                          uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     uint8_t own[SR_CURVE_KEY_BYTES];
     SR_AUTO_WIPE(own);
     uint8_t *ephemeral = entry + HEAD_BYTES;
@@ -163,10 +161,8 @@ static int wrap_recovery(const struct sr_recovery_public *recovery,
     sr_random_bytes(own, sizeof(own));
     SR_TRY(sr_x25519_public(own, ephemeral, err));
     SR_TRY(recovery_key(own, recovery->x25519, ephemeral, recovery->x25519, context, key, err));
-    int status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
-                             ephemeral + SALT_BYTES, err);
-    sr_secret_wipe(key, sizeof(key));
-    return status;
+    return encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
+                       ephemeral + SALT_BYTES, err);
 }
 
 static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,

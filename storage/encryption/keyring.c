@@ -190,22 +190,16 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key
 static int write_file(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
                       struct sr_err *err)
 {
-    struct sr_buf file = {0};
-    int old_fd = open(path, O_WRONLY | O_CLOEXEC);
-    int status = pack_file(keyring, master_key, &file, err);
-    if (status == SR_OK) {
-        keyring->file_crc = sr_crc32(file.data, file.size);
-        status = sr_file_replace(path, file.data, file.size, err);
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    SR_AUTO(sr_fd_close) int old_fd = open(path, O_WRONLY | O_CLOEXEC);
+    SR_TRY(pack_file(keyring, master_key, &file, err));
+    keyring->file_crc = sr_crc32(file.data, file.size);
+    SR_TRY(sr_file_replace(path, file.data, file.size, err));
+    struct stat stat;
+    if (old_fd >= 0 && fstat(old_fd, &stat) == 0 && stat.st_nlink == 0) {
+        sr_shred(old_fd);
     }
-    if (old_fd >= 0) {
-        struct stat stat;
-        if (status == SR_OK && fstat(old_fd, &stat) == 0 && stat.st_nlink == 0) {
-            sr_shred(old_fd);
-        }
-        close(old_fd);
-    }
-    sr_buf_close(&file);
-    return status;
+    return SR_OK;
 }
 
 int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
@@ -300,35 +294,27 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     uint8_t file[FILE_BYTES + 1];
     size_t size = 0;
     size_t list_size = 0;
-    struct sr_aead *aead = NULL;
-    uint8_t *list = NULL;
-    struct sr_keyring *keyring = NULL;
 
-    int status = read_file(path, file, &size, err);
-    if (status == SR_OK) {
-        status = check_header(path, file, size, cluster_id, member_id, &list_size, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
-    aead = file_aead(master_key, file + HEADER_BYTES - SR_SALT_BYTES);
+    SR_TRY(read_file(path, file, &size, err));
+    SR_TRY(check_header(path, file, size, cluster_id, member_id, &list_size, err));
+    SR_AUTO_PTR(sr_aead_free)
+    struct sr_aead *aead = file_aead(master_key, file + HEADER_BYTES - SR_SALT_BYTES);
     if (aead == NULL) {
         return sr_err_set(err, SR_CRYPTO, "keyring %s: HKDF failed", path);
     }
-    list = sr_secret_alloc(LIST_BYTES);
-    keyring = sr_secret_alloc(sizeof(*keyring));
-    status = sr_aead_decrypt(aead, SR_DOMAIN_KEYRING, 0, file, HEADER_BYTES, file + HEADER_BYTES,
-                             list_size, list, err);
+    uint8_t *list = sr_secret_alloc(LIST_BYTES);
+    SR_AUTO_SECRET_FREE(list, LIST_BYTES);
+    SR_AUTO_PTR(sr_keyring_close) struct sr_keyring *keyring = sr_secret_alloc(sizeof(*keyring));
+    int status = sr_aead_decrypt(aead, SR_DOMAIN_KEYRING, 0, file, HEADER_BYTES,
+                                 file + HEADER_BYTES, list_size, list, err);
     if (status != SR_OK) {
-        status = sr_err_set(err, SR_KEY,
-                            "failed to decrypt keyring %s: wrong master key, or the file was "
-                            "altered (the two are indistinguishable)",
-                            path);
-        goto out;
+        return sr_err_set(err, SR_KEY,
+                          "failed to decrypt keyring %s: wrong master key, or the file was "
+                          "altered (the two are indistinguishable)",
+                          path);
     }
     if (!unpack_list(list, list_size, keyring)) {
-        status = sr_err_set(err, SR_FORMAT, "keyring %s: invalid key list", path);
-        goto out;
+        return sr_err_set(err, SR_FORMAT, "keyring %s: invalid key list", path);
     }
     keyring->cluster_id = cluster_id;
     keyring->member_id = member_id;
@@ -336,13 +322,8 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
     keyring->master_key = metadata_of(
         master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
-    *ret = keyring;
-    keyring = NULL;
-out:
-    sr_keyring_close(keyring);
-    sr_secret_free(list, LIST_BYTES);
-    sr_aead_free(aead);
-    return status;
+    *ret = SR_TAKE(keyring);
+    return SR_OK;
 }
 
 int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys,

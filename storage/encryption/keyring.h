@@ -40,6 +40,7 @@ int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys
                       uint64_t cluster_id, uint64_t member_id, struct sr_keyring **ret,
                       struct sr_err *err);
 void sr_keyring_close(struct sr_keyring *keyring); /* wipes; NULL is fine */
+SR_DEFINE_AUTO_PTR(sr_keyring_close, struct sr_keyring *);
 
 /* Check that the file @path still has the content of @keyring. Needs no master key. SR_CORRUPT,
  * SR_IO, SR_NO_SPACE. Any thread that may block. */

@@ -318,31 +318,25 @@ static int find_line(const char *text, size_t size, struct sr_bytes *ret, struct
 int sr_recovery_public_read(const char *path, struct sr_recovery_public *ret, struct sr_err *err)
 {
     char text[FILE_BYTES_MAX];
+    SR_AUTO_WIPE(text); /* in case it is the private one */
     size_t size = 0;
     struct sr_bytes line;
-    int status = read_text(path, false, text, &size, err);
-    if (status == SR_OK) {
-        status = find_line(text, size, &line, err);
-    }
-    if (status == SR_OK) {
-        status = sr_recovery_public_parse((const char *)line.data, line.size, ret, err);
-    }
-    sr_secret_wipe(text, sizeof(text)); /* in case it is the private one */
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "recovery key %s", path);
+    SR_TRY_PREFIX(read_text(path, false, text, &size, err), err, "recovery key %s", path);
+    SR_TRY_PREFIX(find_line(text, size, &line, err), err, "recovery key %s", path);
+    SR_TRY_PREFIX(sr_recovery_public_parse((const char *)line.data, line.size, ret, err), err,
+                  "recovery key %s", path);
+    return SR_OK;
 }
 
 int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret, struct sr_err *err)
 {
     char *text = sr_secret_alloc(FILE_BYTES_MAX);
+    SR_AUTO_SECRET_FREE(text, FILE_BYTES_MAX);
     size_t size = 0;
     struct sr_bytes line;
-    int status = read_text(path, true, text, &size, err);
-    if (status == SR_OK) {
-        status = find_line(text, size, &line, err);
-    }
-    if (status == SR_OK) {
-        status = sr_recovery_private_parse((const char *)line.data, line.size, ret, err);
-    }
-    sr_secret_free(text, FILE_BYTES_MAX);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "recovery key %s", path);
+    SR_TRY_PREFIX(read_text(path, true, text, &size, err), err, "recovery key %s", path);
+    SR_TRY_PREFIX(find_line(text, size, &line, err), err, "recovery key %s", path);
+    SR_TRY_PREFIX(sr_recovery_private_parse((const char *)line.data, line.size, ret, err), err,
+                  "recovery key %s", path);
+    return SR_OK;
 }

@@ -44,11 +44,11 @@ static void close_view(struct export *export)
 static int add_version(struct export *export, struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
-    int status = export->view == NULL ? sr_view_open(export->store, &export->view, err) : SR_OK;
-    if (status == SR_OK) {
-        sr_view_guard(export->view, &export->decoder.guard);
-        status = etcd_pair_decode(&export->decoder, export->view, version, err);
+    if (export->view == NULL) {
+        SR_TRY(sr_view_open(export->store, &export->view, err));
     }
+    sr_view_guard(export->view, &export->decoder.guard);
+    int status = etcd_pair_decode(&export->decoder, export->view, version, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
@@ -100,17 +100,20 @@ static int add_leases(struct export *export, struct sr_err *err)
     return SR_OK;
 }
 
+static int add_each_version(struct export *export, struct sr_reader *reader, struct sr_err *err)
+{
+    struct sr_snapshot_version version = {0};
+    while (sr_reader_left(reader) > 0) {
+        SR_TRY(sr_snapshot_version_read(reader, &version, err));
+        SR_TRY(add_version(export, &version, err));
+    }
+    return SR_OK;
+}
+
 static int add_versions(struct export *export, struct sr_bytes chunk, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data + 1, chunk.size - 1);
-    struct sr_snapshot_version version = {0};
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
-        status = sr_snapshot_version_read(&reader, &version, err);
-        if (status == SR_OK) {
-            status = add_version(export, &version, err);
-        }
-    }
+    int status = add_each_version(export, &reader, err);
     close_view(export);
     return status;
 }
@@ -198,6 +201,14 @@ static int read_header(struct export *export, struct sr_err *err)
     return sr_snapshot_header_unpack(chunk.data, &export->header, err);
 }
 
+static int write_buckets(struct export *export, struct sr_bolt_shape *ret, struct sr_err *err)
+{
+    SR_TRY(write_before_keys(export, err));
+    SR_TRY(write_keys(export, err));
+    SR_TRY(write_after_keys(export, err));
+    return sr_bolt_writer_finish(export->writer, ret, err);
+}
+
 /* Writes the entire database or, if @shape is NULL, only computes its shape. */
 static int write_database(struct export *export, const struct sr_bolt_shape *shape,
                           const struct sr_bolt_sink *sink, struct sr_bolt_shape *ret,
@@ -206,16 +217,7 @@ static int write_database(struct export *export, const struct sr_bolt_shape *sha
     SR_TRY(read_header(export, err));
     export->writer = sr_bolt_writer_new(shape, sink);
     sr_buf_clear(&export->leases);
-    int status = write_before_keys(export, err);
-    if (status == SR_OK) {
-        status = write_keys(export, err);
-    }
-    if (status == SR_OK) {
-        status = write_after_keys(export, err);
-    }
-    if (status == SR_OK) {
-        status = sr_bolt_writer_finish(export->writer, ret, err);
-    }
+    int status = write_buckets(export, ret, err);
     sr_bolt_writer_free(export->writer);
     export->writer = NULL;
     return status;
@@ -251,22 +253,26 @@ static int write_file(struct export *export, struct sr_err *err)
     return put_digest(export, err);
 }
 
+static void export_close(struct export *export)
+{
+    sr_snapshot_reader_close(export->reader);
+    EVP_MD_CTX_free(export->digest);
+    sr_buf_wipe(&export->value);
+    etcd_decoder_close(&export->decoder);
+    sr_buf_close(&export->leases);
+}
+
 int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
               const atomic_bool *stopping, struct sr_err *err)
 {
+    SR_AUTO(export_close)
     struct export export = {
         .store = store, .sink = sink, .stopping = stopping, .digest = EVP_MD_CTX_new()};
     sr_check(export.digest != NULL);
-    int status = EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
-                     ? sr_snapshot_reader_open_backup(store, 0, &export.reader, err)
-                     : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
-    if (status == SR_OK) {
-        status = write_file(&export, err);
-    }
-    sr_snapshot_reader_close(export.reader);
-    EVP_MD_CTX_free(export.digest);
-    sr_buf_wipe(&export.value);
-    etcd_decoder_close(&export.decoder);
-    sr_buf_close(&export.leases);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "export to etcd");
+    SR_TRY_PREFIX(EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
+                      ? sr_snapshot_reader_open_backup(store, 0, &export.reader, err)
+                      : sr_err_set(err, SR_CRYPTO, "SHA-256 failed"),
+                  err, "export to etcd");
+    SR_TRY_PREFIX(write_file(&export, err), err, "export to etcd");
+    return SR_OK;
 }

@@ -42,14 +42,11 @@ static int find_live_key(struct hasher *hasher, struct sr_err *err)
 {
     static const uint8_t zero;
     const struct sr_interval all = {.end = {&zero, 1}};
-    struct sr_scan *scan = NULL;
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     struct sr_bytes key;
     struct sr_version version;
-    int status = sr_scan_open(hasher->view, &all, hasher->result->revision, NULL, &scan, err);
-    if (status == SR_OK) {
-        status = sr_scan_next(scan, &key, &version, err);
-    }
-    sr_scan_close(scan);
+    SR_TRY(sr_scan_open(hasher->view, &all, hasher->result->revision, NULL, &scan, err));
+    int status = sr_scan_next(scan, &key, &version, err);
     hasher->no_live_keys = status == SR_NOT_FOUND;
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -119,25 +116,28 @@ static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision,
     return find_live_key(hasher, err);
 }
 
+static void hasher_close(struct hasher *hasher)
+{
+    sr_view_close(hasher->view);
+    sr_buf_wipe(&hasher->value);
+    etcd_decoder_close(&hasher->decoder);
+}
+
 int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *stopping,
                  struct sr_etcd_hash *ret, struct sr_err *err)
 {
-    struct hasher hasher = {.store = store, .result = ret};
-    struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO(hasher_close) struct hasher hasher = {.store = store, .result = ret};
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open_backup(store, 0, &reader, err);
-    while (status == SR_OK && !chunk.last) {
-        status = atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
-                                       : sr_snapshot_reader_next(reader, &chunk, err);
-        if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_HEADER) {
-            status = begin(&hasher, chunk.data, revision, err);
-        } else if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
-            status = add_chunk(&hasher, chunk.data, err);
+    SR_TRY(sr_snapshot_reader_open_backup(store, 0, &reader, err));
+    while (!chunk.last) {
+        SR_TRY(atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
+                                     : sr_snapshot_reader_next(reader, &chunk, err));
+        if (chunk.data.data[0] == SR_SNAPSHOT_HEADER) {
+            SR_TRY(begin(&hasher, chunk.data, revision, err));
+        } else if (chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
+            SR_TRY(add_chunk(&hasher, chunk.data, err));
         }
     }
-    sr_view_close(hasher.view);
-    sr_snapshot_reader_close(reader);
-    sr_buf_wipe(&hasher.value);
-    etcd_decoder_close(&hasher.decoder);
-    return status;
+    return SR_OK;
 }

@@ -283,15 +283,13 @@ static int stage_chunk(struct importer *importer, struct sr_err *err)
     struct sr_snapshot_chunk chunk = {.number = position->chunk,
                                       .data = {importer->chunk.data, importer->chunk.size},
                                       .last = importer->chunk.data[0] == SR_SNAPSHOT_TRAILER};
-    int status = sr_snapshot_content_add(position->content, chunk.number, chunk.data, err);
-    if (status == SR_OK) {
-        memcpy(chunk.content, position->content, sizeof(chunk.content));
-        status = sr_staged_put(importer->staged, &chunk, err);
-    }
+    SR_TRY(sr_snapshot_content_add(position->content, chunk.number, chunk.data, err));
+    memcpy(chunk.content, position->content, sizeof(chunk.content));
+    SR_TRY(sr_staged_put(importer->staged, &chunk, err));
     position->chunk++;
     position->bytes += chunk.data.size;
     sr_buf_clear(&importer->chunk);
-    return status;
+    return SR_OK;
 }
 
 static int stage_leases(struct importer *importer, struct sr_err *err)

@@ -253,22 +253,19 @@ static int pack_auth_state(struct parser *parser, struct sr_buf *out, struct sr_
     return SR_OK;
 }
 
+static void parser_close(struct parser *parser)
+{
+    sr_arena_close(&parser->arena);
+    sr_buf_close(&parser->users);
+    sr_buf_close(&parser->roles);
+}
+
 int etcd_users_read(struct sr_bolt_reader *reader, struct sr_buf *out, struct sr_err *err)
 {
-    struct parser parser = {.state = STRONGROOM__AUTH_STATE__INIT};
+    SR_AUTO(parser_close) struct parser parser = {.state = STRONGROOM__AUTH_STATE__INIT};
     sr_arena_init(&parser.arena, SR_APPLY_UNPACK_BYTES_MAX);
-    int status = sr_bolt_reader_each(reader, "auth", read_auth_bucket, &parser, err);
-    if (status == SR_OK) {
-        status = sr_bolt_reader_each(reader, "authRoles", read_role, &parser, err);
-    }
-    if (status == SR_OK) {
-        status = sr_bolt_reader_each(reader, "authUsers", read_user, &parser, err);
-    }
-    if (status == SR_OK) {
-        status = pack_auth_state(&parser, out, err);
-    }
-    sr_arena_close(&parser.arena);
-    sr_buf_close(&parser.users);
-    sr_buf_close(&parser.roles);
-    return status;
+    SR_TRY(sr_bolt_reader_each(reader, "auth", read_auth_bucket, &parser, err));
+    SR_TRY(sr_bolt_reader_each(reader, "authRoles", read_role, &parser, err));
+    SR_TRY(sr_bolt_reader_each(reader, "authUsers", read_user, &parser, err));
+    return pack_auth_state(&parser, out, err);
 }

@@ -206,21 +206,16 @@ static int remove_tombstone(struct batch *batch, const struct event *event,
                             const struct sr_version *version, struct sr_err *err)
 {
     struct sr_store *store = batch->store;
-    struct sr_buf links = {0};
-    int status = sr_name_is_grouped(store->lmdb.codec, event->key.bytes)
-                     ? sr_record_links(batch->log, version, &links, err)
-                     : SR_OK;
+    SR_AUTO(sr_buf_close) struct sr_buf links = {0};
+    if (sr_name_is_grouped(store->lmdb.codec, event->key.bytes)) {
+        SR_TRY(sr_record_links(batch->log, version, &links, err));
+    }
 
-    if (status == SR_OK) {
-        status = remove_version(batch, event->key.encrypted_name_size, version, err);
-    }
-    if (status == SR_OK) {
-        status = sr_links_prune(&store->lmdb, &store->decryptor, batch->idx,
-                                (struct sr_bytes){links.data, links.size}, err);
-    }
+    SR_TRY(remove_version(batch, event->key.encrypted_name_size, version, err));
+    SR_TRY(sr_links_prune(&store->lmdb, &store->decryptor, batch->idx,
+                          (struct sr_bytes){links.data, links.size}, err));
     batch->links += links.size / SR_LINK_BYTES;
-    sr_buf_close(&links);
-    return status;
+    return SR_OK;
 }
 
 /* Sets *ret to whether the index has a newer version of the event's key, at or below the target.

@@ -101,7 +101,7 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     int status = sr_event_find(reader, events->revision, events->sub, &event, err);
 
     if (status == SR_OK && event.version.mod_revision > last) {
-        status = sr_event_decrypt(reader, &event, err); /* or corruption could look like the end */
+        SR_TRY(sr_event_decrypt(reader, &event, err)); /* or corruption could look like the end */
     }
     if (status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last)) {
         move_to(events, last + 1, 0);

@@ -182,30 +182,34 @@ static int classify_short_write(struct sr_store *store, int status, struct sr_er
     return status;
 }
 
-static int flush_once(struct flush *flush, struct sr_err *err)
+static int write_transaction(struct flush *flush, struct sr_err *err)
 {
-    struct sr_store *store = flush->store;
-    struct sr_table_digests committed = store->lmdb.digests;
-    int status;
-
-    sr_lmdb_enter(&store->lmdb);
-    flush->may_remove = sr_pin_remove_begin(store);
-    status = mdb_txn_begin(store->lmdb.env, NULL, 0, &flush->txn);
-    if (status != 0) {
-        status = sr_lmdb_failed(status, "begin", err);
-        goto out;
+    struct sr_lmdb *lmdb = &flush->store->lmdb;
+    struct sr_table_digests committed = lmdb->digests;
+    int code = mdb_txn_begin(lmdb->env, NULL, 0, &flush->txn);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "begin", err);
     }
-    status = fill(flush, err);
+    int status = fill(flush, err);
     if (status == SR_OK) {
         status = commit(flush, err);
     } else {
         mdb_txn_abort(flush->txn);
     }
-    sr_value_txn_end(&store->lmdb, status == SR_OK);
+    sr_value_txn_end(lmdb, status == SR_OK);
     if (status != SR_OK) {
-        store->lmdb.digests = committed;
+        lmdb->digests = committed;
     }
-out:
+    return status;
+}
+
+static int flush_once(struct flush *flush, struct sr_err *err)
+{
+    struct sr_store *store = flush->store;
+
+    sr_lmdb_enter(&store->lmdb);
+    flush->may_remove = sr_pin_remove_begin(store);
+    int status = write_transaction(flush, err);
     sr_pin_remove_end(store);
     return classify_short_write(store, status, err);
 }
@@ -272,17 +276,22 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     return sr_store_flush_part(store, true, SR_COMPACTION_BATCH_EVENTS, err);
 }
 
+static int flush_steps(struct sr_store *store, bool with_memtable, size_t events_max,
+                       struct sr_err *err)
+{
+    bool again = true;
+    while (again) {
+        SR_TRY(flush_step(store, with_memtable, events_max, &again, err));
+    }
+    return sr_subject_file_cleanup(store, err);
+}
+
 int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,
                         struct sr_err *err)
 {
-    bool again = true;
     struct sr_err local;
     SR_TRY(sr_store_failure(store, err));
-    int status = SR_OK;
-    while (status == SR_OK && again) {
-        status = flush_step(store, with_memtable, events_max, &again, &local);
-    }
-    status = status == SR_OK ? sr_subject_file_cleanup(store, &local) : status;
+    int status = flush_steps(store, with_memtable, events_max, &local);
     sr_store_refresh(store);
     sr_huge_trim();
     if (status == SR_OK) {

@@ -97,6 +97,7 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
  * call. */
 struct sr_bytes sr_scan_position(const struct sr_scan *scan);
 void sr_scan_close(struct sr_scan *scan); /* before its view; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_scan_close, struct sr_scan *);
 
 /* ---- Writing, on the apply thread inside sr_store_apply ---- */
 

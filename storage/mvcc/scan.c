@@ -122,12 +122,10 @@ static int find_visible(struct lmdb_scan *scan, int code, int status, MDB_val *k
 
     scan->valid = false;
     for (;;) {
-        if (status == SR_OK && code != MDB_NOTFOUND) {
-            status = code == 0 ? load_entry(scan, key, encrypted)
-                               : sr_lmdb_failed(code, "scan index", &scan->view->err);
-        }
-        if (status != SR_OK) {
-            return status;
+        SR_TRY(status);
+        if (code != MDB_NOTFOUND) {
+            SR_TRY(code == 0 ? load_entry(scan, key, encrypted)
+                             : sr_lmdb_failed(code, "scan index", &scan->view->err));
         }
         bool is_too_new = false;
         if (code == MDB_NOTFOUND || !is_in_group(scan)) {

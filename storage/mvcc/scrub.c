@@ -117,13 +117,15 @@ static int visit_chunk(void *arg, struct sr_bytes key, struct sr_bytes value, st
 /* Authenticates the recorded events. @ret_last is the revision of the last one, if any. */
 static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *err)
 {
-    struct sr_event_reader reader = {.decryptor = &batch->decryptor};
-    struct sr_event event;
-    int status = mdb_cursor_open(batch->pages.txn, batch->lmdb->log, &reader.cursor);
-
-    if (status != 0) {
-        return sr_lmdb_failed(status, "read log", err);
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    int code = mdb_cursor_open(batch->pages.txn, batch->lmdb->log, &cursor);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "read log", err);
     }
+    SR_AUTO(sr_event_reader_close)
+    struct sr_event_reader reader = {.decryptor = &batch->decryptor, .cursor = cursor};
+    struct sr_event event;
+    int status = SR_OK;
     for (size_t at = 0; status == SR_OK && at < batch->events.size; at += SR_LOG_EVENT_BYTES) {
         int64_t revision = (int64_t)sr_get_u64(batch->events.data + at);
         uint32_t sub = sr_get_u32(batch->events.data + at + 8);
@@ -133,15 +135,13 @@ static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *er
                                     digest_of(batch, &event.version, batch->after.revision);
             *ret_last = revision;
             if (revision <= batch->indexed) {
-                status = sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err);
+                SR_TRY(sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err));
             }
         } else if (status == SR_OK || status == SR_NOT_FOUND) {
-            status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is out of order",
-                                (long long)revision);
+            return sr_err_set(err, SR_CORRUPT, "log: revision %lld is out of order",
+                              (long long)revision);
         }
     }
-    mdb_cursor_close(reader.cursor);
-    sr_event_reader_close(&reader);
     return status;
 }
 
@@ -263,6 +263,24 @@ static void set_budget(struct batch *batch, uint64_t bytes_max, uint64_t start_n
     batch->deadline_ns = now_ns + (spent_ns > STEP_NS ? spent_ns : STEP_NS);
 }
 
+static int check_batch(struct sr_scrub *scrub, uint64_t bytes_max, struct batch *batch,
+                       struct sr_err *err)
+{
+    uint64_t start_ns = sr_clock_monotonic_ns();
+    SR_TRY(sr_live_pages_begin(&batch->pages, batch->lmdb, tables[scrub->table].name, err));
+
+    sr_decryptor_init(&batch->decryptor, batch->lmdb);
+    batch->decryptor.log_ahead.is_disabled = true;
+    set_budget(batch, bytes_max, start_ns);
+    SR_TRY(load_state(batch, err));
+    SR_TRY(walk_table(batch, scrub, err));
+    if (batch->after.table == TABLES && batch->after.balance != 0) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "index and log do not contain the versions that were written");
+    }
+    return SR_OK;
+}
+
 int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes_max,
                   uint64_t *ret_bytes, struct sr_err *err)
 {
@@ -272,18 +290,7 @@ int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes
     }
     struct batch batch = {
         .lmdb = &store->lmdb, .after = *scrub, .has_audit = atomic_load(&store->lmdb.has_audit)};
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    int status = sr_live_pages_begin(&batch.pages, batch.lmdb, tables[scrub->table].name, err);
-
-    sr_decryptor_init(&batch.decryptor, batch.lmdb);
-    batch.decryptor.log_ahead.is_disabled = true;
-    set_budget(&batch, bytes_max, start_ns);
-    status = status == SR_OK ? load_state(&batch, err) : status;
-    status = status == SR_OK ? walk_table(&batch, scrub, err) : status;
-    if (status == SR_OK && batch.after.table == TABLES && batch.after.balance != 0) {
-        status = sr_err_set(err, SR_CORRUPT,
-                            "index and log do not contain the versions that were written");
-    }
+    int status = check_batch(scrub, bytes_max, &batch, err);
     *ret_bytes = batch.pages.file.read_bytes;
     sr_buf_close(&batch.events);
     sr_decryptor_close(&batch.decryptor);

@@ -143,6 +143,7 @@ void sr_requests_release(struct sr_dedup_entry *list);
 int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from,
                        struct sr_err *err);
 void sr_requests_free(struct sr_requests *requests); /* at close; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_requests_free, struct sr_requests *);
 
 /* ---- implemented in shares/share_store.c ---- */
 

@@ -89,9 +89,8 @@ static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
-    if (status == SR_OK) {
-        status = sr_meta_get_decrypted(decryptor, txn, name, sr_buf_extend(out, size), size, err);
-    }
+    SR_TRY(status);
+    status = sr_meta_get_decrypted(decryptor, txn, name, sr_buf_extend(out, size), size, err);
     if (status != SR_OK) {
         out->size = before;
     }

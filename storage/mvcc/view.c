@@ -177,6 +177,19 @@ int sr_view_failed(struct sr_view *view, struct sr_err *err)
     return sr_store_fail(view->store, &view->err);
 }
 
+/* Begins *@view, which is created if it is NULL, and freed after a failure. */
+static int begin_reader(struct sr_store *store, struct sr_view **view, struct sr_err *err)
+{
+    if (*view == NULL) {
+        SR_TRY(sr_view_new(store, view, err));
+    }
+    int status = sr_view_begin(*view, false, err);
+    if (status != SR_OK) {
+        sr_view_free(*view);
+    }
+    return status;
+}
+
 int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *err)
 {
     struct sr_err local;
@@ -194,17 +207,7 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
     }
     pthread_mutex_unlock(&store->mutex);
 
-    int status = SR_OK;
-    if (view == NULL) {
-        status = sr_view_new(store, &view, &local);
-    }
-    if (status == SR_OK) {
-        status = sr_view_begin(view, false, &local);
-        if (status != SR_OK) {
-            sr_view_free(view);
-        }
-    }
-    if (status != SR_OK) {
+    if (begin_reader(store, &view, &local) != SR_OK) {
         pthread_mutex_lock(&store->mutex);
         store->views_open--;
         pthread_mutex_unlock(&store->mutex);
@@ -269,9 +272,7 @@ int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revisi
     sr_idx_key_set_revision(name, revision);
     MDB_val found = sr_idx_key_val(name);
     int code = sr_index_lookup_seek(view, view->idx, &found, &encrypted, &version, &status);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     if (code == MDB_NOTFOUND || (code == 0 && !sr_idx_key_same(name, &found))) {
         return SR_NOT_FOUND;
     }

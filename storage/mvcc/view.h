@@ -16,6 +16,7 @@ struct sr_view;
 /* SR_LIMIT when SR_VIEWS_MAX are open; the store's sticky error. */
 int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *err);
 void sr_view_close(struct sr_view *view); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_view_close, struct sr_view *);
 int64_t sr_view_revision(const struct sr_view *view);
 int64_t sr_view_compact_revision(const struct sr_view *view);
 /* Whether @revision, which is not a future one, was compacted or was skipped by a restore. */

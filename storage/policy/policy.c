@@ -108,15 +108,12 @@ static int add_setting(struct sr_config_source *source,
 int sr_policy_unpack(Strongroom__V1__PolicySetting *const *settings, size_t count,
                      struct sr_policy *ret, struct sr_err *err)
 {
-    struct sr_config_source source = {0};
-    int status = SR_OK;
+    SR_AUTO(sr_config_source_close) struct sr_config_source source = {0};
     *ret = (struct sr_policy){0};
-    for (size_t i = 0; status == SR_OK && i < count; i++) {
-        status = add_setting(&source, settings[i], err);
+    for (size_t i = 0; i < count; i++) {
+        SR_TRY(add_setting(&source, settings[i], err));
     }
-    status = status == SR_OK ? sr_policy_load(&source, ret, err) : status;
-    sr_config_source_close(&source);
-    return status;
+    return sr_policy_load(&source, ret, err);
 }
 
 struct sr_policy sr_policy_defaults(void)

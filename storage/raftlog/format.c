@@ -131,19 +131,14 @@ int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity
                                       struct sr_aead **ret_aead, struct sr_err *err)
 {
     const uint8_t *at = in + SR_RAFTLOG_PREAMBLE_BYTES;
-    struct sr_aead *aead = NULL;
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = NULL;
     uint8_t none;
 
-    int status = sr_raftlog_epoch_open(identity, SR_RAFTLOG_MAGIC_SEGMENT, in, &aead, err);
-    if (status == SR_OK) {
-        status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, 0, in, SEGMENT_TAG_AT, in + SEGMENT_TAG_AT,
-                                 0, &none, err);
-    }
-    if (status != SR_OK) {
-        sr_aead_free(aead);
-        sr_err_prefix(err, "header");
-        return status;
-    }
+    SR_TRY_PREFIX(sr_raftlog_epoch_open(identity, SR_RAFTLOG_MAGIC_SEGMENT, in, &aead, err), err,
+                  "header");
+    SR_TRY_PREFIX(sr_aead_decrypt(aead, SR_DOMAIN_FRAME, 0, in, SEGMENT_TAG_AT, in + SEGMENT_TAG_AT,
+                                  0, &none, err),
+                  err, "header");
     memcpy(ret->preamble, in, SR_RAFTLOG_PREAMBLE_BYTES);
     ret->number = sr_get_u64(at);
     ret->next_index = sr_get_u64(at + 8);
@@ -151,7 +146,7 @@ int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity
     ret->prev_end = sr_get_u64(at + 24);
     memcpy(ret->prev_tag, at + 32, SR_AEAD_TAG_BYTES);
     memcpy(ret->tag, in + SEGMENT_TAG_AT, SR_AEAD_TAG_BYTES);
-    *ret_aead = aead;
+    *ret_aead = SR_TAKE(aead);
     return SR_OK;
 }
 
@@ -230,12 +225,9 @@ int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_fram
         return sr_err_set(err, SR_CORRUPT, "invalid frame magic number");
     }
     size_t size = frame_aad(in, MAC_AT, position, aad);
-    int status =
-        sr_aead_decrypt(aead, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "frame header");
-        return status;
-    }
+    SR_TRY_PREFIX(
+        sr_aead_decrypt(aead, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err), err,
+        "frame header");
     if (sr_get_u32(in + 4) != 0) {
         return sr_err_set(err, SR_FORMAT, "frame flags %#x: written by a newer version",
                           sr_get_u32(in + 4));

@@ -34,17 +34,14 @@ static int pack(struct sr_raftlog *log, const void *data, size_t size, struct sr
 
 static int replace(struct sr_raftlog *log, const struct sr_buf *file, struct sr_err *err)
 {
+    SR_AUTO(sr_fd_close)
     int fd = openat(log->dir_fd, TEMPORARY, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0) {
         int status = sr_err_errno(err, SR_IO, errno, "create " TEMPORARY);
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
     }
-    int status = sr_raftlog_write_file(log, fd, file->data, file->size, 0, TEMPORARY, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, fd, TEMPORARY, err);
-    }
-    close(fd);
-    SR_TRY(status);
+    SR_TRY(sr_raftlog_write_file(log, fd, file->data, file->size, 0, TEMPORARY, err));
+    SR_TRY(sr_raftlog_sync_file(log, fd, TEMPORARY, err));
     int renamed = log->disk.rename(log->disk.arg, log->dir_fd, TEMPORARY, NAME);
     if (renamed != 0) {
         sr_err_errno(err, SR_IO, -renamed, "rename " TEMPORARY);
@@ -54,21 +51,24 @@ static int replace(struct sr_raftlog *log, const struct sr_buf *file, struct sr_
     return sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
 }
 
+/* The caller holds metadata_mutex. */
+static int store_metadata(struct sr_raftlog *log, const void *data, size_t size, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    SR_TRY(pack(log, data, size, &file, err));
+    return replace(log, &file, err);
+}
+
 int sr_raftlog_put_metadata(struct sr_raftlog *log, const void *data, size_t size,
                             struct sr_err *err)
 {
-    struct sr_buf file = {0};
     SR_TRY(sr_raftlog_usable(log, err));
     if (size > DATA_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT, "manifest of %zu bytes is too large", size);
     }
     sr_raftlog_lock(&log->metadata_mutex);
-    int status = pack(log, data, size, &file, err);
-    if (status == SR_OK) {
-        status = replace(log, &file, err);
-    }
+    int status = store_metadata(log, data, size, err);
     sr_raftlog_unlock(&log->metadata_mutex);
-    sr_buf_close(&file);
     return status;
 }
 
@@ -101,55 +101,39 @@ static int read_file(struct sr_raftlog *log, struct sr_buf *ret_file, struct sr_
 
 int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, struct sr_err *err)
 {
-    struct sr_buf file = {0};
-    struct sr_aead *aead = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = NULL;
     size_t size;
 
-    int status = read_file(log, &file, err);
-    if (status != SR_OK) {
-        goto out;
-    }
+    SR_TRY(read_file(log, &file, err));
     sr_check(file.data != NULL);
-    status =
-        sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file.data, &aead, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, NAME);
-        goto out;
-    }
+    SR_TRY_PREFIX(
+        sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file.data, &aead, err),
+        err, NAME);
     size = file.size - HEADER_BYTES - SR_AEAD_TAG_BYTES;
     if (sr_get_u64(file.data + SR_RAFTLOG_PREAMBLE_BYTES) != size) {
-        status = sr_err_set(err, SR_CORRUPT, NAME ": truncated to %zu bytes", file.size);
-        goto out;
+        return sr_err_set(err, SR_CORRUPT, NAME ": truncated to %zu bytes", file.size);
     }
-    status = sr_aead_decrypt(aead, SR_DOMAIN_MANIFEST, 0, file.data, HEADER_BYTES,
-                             file.data + HEADER_BYTES, size, file.data + HEADER_BYTES, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, NAME);
-        goto out;
-    }
+    SR_TRY_PREFIX(sr_aead_decrypt(aead, SR_DOMAIN_MANIFEST, 0, file.data, HEADER_BYTES,
+                                  file.data + HEADER_BYTES, size, file.data + HEADER_BYTES, err),
+                  err, NAME);
     sr_buf_clear(ret_data);
     sr_buf_append(ret_data, file.data + HEADER_BYTES, size);
-out:
-    sr_aead_free(aead);
-    sr_buf_close(&file);
-    return status;
+    return SR_OK;
+}
+
+static int rewrite_metadata(struct sr_raftlog *log, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf data = {0};
+    SR_TRY(sr_raftlog_get_metadata(log, &data, err));
+    return store_metadata(log, data.data, data.size, err);
 }
 
 static int reencrypt_metadata(struct sr_raftlog *log, struct sr_err *err)
 {
-    struct sr_buf data = {0};
-    struct sr_buf file = {0};
     sr_raftlog_lock(&log->metadata_mutex);
-    int status = sr_raftlog_get_metadata(log, &data, err);
-    if (status == SR_OK) {
-        status = pack(log, data.data, data.size, &file, err);
-    }
-    if (status == SR_OK) {
-        status = replace(log, &file, err);
-    }
+    int status = rewrite_metadata(log, err);
     sr_raftlog_unlock(&log->metadata_mutex);
-    sr_buf_close(&data);
-    sr_buf_close(&file);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 

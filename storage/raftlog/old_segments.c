@@ -45,9 +45,11 @@ int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, 
 {
     struct sr_raftlog_segment_header next = {0};
     SR_TRY(read_successor(log, number, &next, err));
-    int status = sr_raftlog_scan_segment(log, index, number, next.prev_end, ret, err);
-    if (status == SR_OK && (memcmp(ret->tag, next.prev_tag, sizeof(ret->tag)) != 0 ||
-                            next.next_index != index->last_index + 1)) {
+    SR_TRY(in_segment(sr_raftlog_scan_segment(log, index, number, next.prev_end, ret, err), number,
+                      err));
+    int status = SR_OK;
+    if (memcmp(ret->tag, next.prev_tag, sizeof(ret->tag)) != 0 ||
+        next.next_index != index->last_index + 1) {
         status = sr_err_set(err, SR_CORRUPT, "its end does not match its successor's header");
     }
     return in_segment(status, number, err);
@@ -75,13 +77,8 @@ int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftl
     struct sr_raftlog_segment_header next = {0};
     struct sr_raftlog_frame estimate = {.first_index = log->index.last_index + 1};
     SR_TRY(read_successor(log, number, &next, err));
-    int status = sr_raftlog_scan_header(log, number, &ret->header, err);
-    if (status == SR_OK) {
-        status = read_size(log, number, next.prev_end, &ret->size, err);
-    }
-    if (status != SR_OK) {
-        return in_segment(status, number, err);
-    }
+    SR_TRY(in_segment(sr_raftlog_scan_header(log, number, &ret->header, err), number, err));
+    SR_TRY(in_segment(read_size(log, number, next.prev_end, &ret->size, err), number, err));
     if (next.next_index < estimate.first_index) {
         estimate.truncate_from = next.next_index;
     } else {

@@ -127,19 +127,15 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
                          struct sr_err *err)
 {
     struct sr_raftlog_scan scan = {0};
-    int status = SR_OK;
 
     if (number == log->vote.newest) {
-        status = sr_raftlog_scan_segment(log, &log->index, number, 0, &scan, err);
-        if (status != SR_OK) {
-            sr_err_prefix(err, "segment %llu", (unsigned long long)number);
-        }
+        SR_TRY_PREFIX(sr_raftlog_scan_segment(log, &log->index, number, 0, &scan, err), err,
+                      "segment %llu", (unsigned long long)number);
     } else if (can_defer(log, number)) {
         SR_TRY(sr_raftlog_old_skip(log, number, &scan, err));
     } else {
         SR_TRY(sr_raftlog_old_scan(log, &log->index, number, &scan, err));
     }
-    SR_TRY(status);
     found->newest = scan;
     found->dropped += scan.dropped;
     found->segment_bytes += scan.size;
@@ -349,27 +345,29 @@ static int open_directory(struct sr_raftlog *log, bool is_read_only, struct sr_e
     return SR_OK;
 }
 
+static int load_log(const struct sr_raftlog_options *options, struct listing *listing,
+                    struct found *found, struct sr_raftlog *log, struct sr_err *err)
+{
+    SR_TRY(open_directory(log, options->is_read_only, err));
+    SR_TRY(list_directory(log, listing, err));
+    SR_TRY(check_all(log, listing, found, err));
+    if (!options->is_read_only) {
+        SR_TRY(start_log(log, listing, found, err));
+    }
+    return SR_OK;
+}
+
 int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog **ret,
                     struct sr_raftlog_state *ret_state, struct sr_err *err)
 {
     struct listing listing = {0};
     struct found found = {0};
-    struct sr_raftlog *log = new_log(options);
+    SR_AUTO_PTR(sr_raftlog_close) struct sr_raftlog *log = new_log(options);
 
-    int status = open_directory(log, options->is_read_only, err);
-    if (status == SR_OK) {
-        status = list_directory(log, &listing, err);
-    }
-    if (status == SR_OK) {
-        status = check_all(log, &listing, &found, err);
-    }
-    if (status == SR_OK && !options->is_read_only) {
-        status = start_log(log, &listing, &found, err);
-    }
+    int status = load_log(options, &listing, &found, log, err);
     sr_free(listing.numbers);
     if (status != SR_OK) {
         sr_err_prefix(err, "raft log %s", log->dir);
-        sr_raftlog_close(log);
         return status;
     }
     atomic_store(&log->has_metadata, listing.metadata);
@@ -383,7 +381,7 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
         .dropped_bytes = found.dropped,
         .finding = log->vote.finding,
     };
-    *ret = log;
+    *ret = SR_TAKE(log);
     return SR_OK;
 }
 

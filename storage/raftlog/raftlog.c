@@ -251,6 +251,17 @@ static size_t step_count(const struct sr_raftlog_index *index, size_t releasable
     return count;
 }
 
+static int release_segments(struct sr_raftlog *log, size_t count, uint64_t oldest,
+                            struct sr_err *err)
+{
+    sr_raftlog_lock(&log->vote_mutex);
+    log->vote.oldest = oldest;
+    int status = sr_raftlog_vote_store(log, err);
+    sr_raftlog_unlock(&log->vote_mutex);
+    SR_TRY(status);
+    return drop_segments(log, count, err);
+}
+
 int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, struct sr_err *err)
 {
     SR_TRY(sr_raftlog_usable(log, err));
@@ -263,13 +274,7 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, s
     sr_raftlog_unlock(&log->index_mutex);
     int status = SR_OK;
     if (count > 0) {
-        sr_raftlog_lock(&log->vote_mutex);
-        log->vote.oldest = oldest;
-        status = sr_raftlog_vote_store(log, err);
-        sr_raftlog_unlock(&log->vote_mutex);
-        if (status == SR_OK) {
-            status = drop_segments(log, count, err);
-        }
+        status = release_segments(log, count, oldest, err);
     }
     sr_raftlog_unlock(&log->release_mutex);
     if (count > 0) {

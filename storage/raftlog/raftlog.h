@@ -97,6 +97,7 @@ struct sr_raftlog_state {
 int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog **ret,
                     struct sr_raftlog_state *ret_state, struct sr_err *err);
 void sr_raftlog_close(struct sr_raftlog *log); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_raftlog_close, struct sr_raftlog *);
 
 /* Appends copies of @count entries, which are buffered until the next sr_raftlog_sync. */
 void sr_raftlog_append(struct sr_raftlog *log, const struct sr_raftlog_entry *entries,

@@ -145,6 +145,15 @@ static int copy_entry(struct sr_raftlog_reader *cached, uint64_t index, struct s
     return SR_OK;
 }
 
+static int read_entry(struct sr_raftlog *log, uint64_t index, struct sr_buf *scratch,
+                      struct location *location, struct sr_raftlog_entry *ret_entry,
+                      struct sr_err *err)
+{
+    SR_TRY(open_segment(log, location, err));
+    SR_TRY(load_frame(log, location->offset, err));
+    return copy_entry(&log->reader, index, scratch, ret_entry, err);
+}
+
 int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scratch,
                     struct sr_raftlog_entry *ret_entry, struct sr_err *err)
 {
@@ -156,13 +165,7 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
                           (unsigned long long)index);
     }
     sr_raftlog_lock(&log->reader.mutex);
-    int status = open_segment(log, &location, err);
-    if (status == SR_OK) {
-        status = load_frame(log, location.offset, err);
-    }
-    if (status == SR_OK) {
-        status = copy_entry(&log->reader, index, scratch, ret_entry, err);
-    }
+    int status = read_entry(log, index, scratch, &location, ret_entry, err);
     sr_raftlog_unlock(&log->reader.mutex);
     if (status == SR_NOT_FOUND && locate(log, index, &location)) {
         /* The segment has not been released, but its file is gone. */

@@ -37,41 +37,35 @@ static int load(struct scan *scan, uint64_t limit, struct sr_err *err)
     char name[SR_RAFTLOG_NAME_BYTES];
     struct stat stat;
     int64_t size;
-    int status = SR_OK;
 
     sr_raftlog_segment_name(scan->number, name);
-    int fd = openat(scan->log->dir_fd, name, O_RDONLY | O_CLOEXEC);
+    SR_AUTO(sr_fd_close) int fd = openat(scan->log->dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return errno == ENOENT ? sr_err_set(err, SR_CORRUPT, "it is missing")
                                : sr_err_errno(err, SR_IO, errno, "open");
     }
     if (limit == 0) {
-        status = sr_raftlog_sync_file(scan->log, fd, name, err); /* see sr_raftlog_vote_load */
+        SR_TRY(sr_raftlog_sync_file(scan->log, fd, name, err)); /* see sr_raftlog_vote_load */
     }
-    if (status == SR_OK && fstat(fd, &stat) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "stat");
-    }
-    if (status != SR_OK) {
-        goto out;
+    if (fstat(fd, &stat) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "stat");
     }
     posix_fadvise(fd, 0, (off_t)limit, POSIX_FADV_DONTNEED);
     scan->file_size = (uint64_t)stat.st_size;
     scan->size = limit != 0 && limit < scan->file_size ? limit : scan->file_size;
     scan->bytes = sr_try_alloc(scan->size + 1);
     if (scan->bytes == NULL) {
-        status = sr_err_set(err, SR_LIMIT, "out of memory for its %llu bytes",
-                            (unsigned long long)scan->size);
-        goto out;
+        return sr_err_set(err, SR_LIMIT, "out of memory for its %llu bytes",
+                          (unsigned long long)scan->size);
     }
     size = sr_file_pread(fd, scan->bytes, scan->size, 0);
     if (size < 0) {
-        status = sr_err_errno(err, SR_IO, (int)-size, "read");
-    } else if ((uint64_t)size != scan->size) {
-        status = sr_err_set(err, SR_CORRUPT, "it shrank while it was read");
+        return sr_err_errno(err, SR_IO, (int)-size, "read");
     }
-out:
-    close(fd);
-    return status;
+    if ((uint64_t)size != scan->size) {
+        return sr_err_set(err, SR_CORRUPT, "it shrank while it was read");
+    }
+    return SR_OK;
 }
 
 static void unload(struct scan *scan)
@@ -203,16 +197,12 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
         *ret_more = false;
         return SR_OK;
     }
-    int status =
-        sr_raftlog_frame_decrypt(scan->aead, position_of(scan, found->end), frame, bytes, tag, err);
-    if (status == SR_OK) {
-        status = check_entries(frame, bytes + SR_RAFTLOG_FRAME_HEADER, &found->term_max, err);
-    }
-    if (status == SR_OK) {
-        status = accept_frame(scan, found, frame, tag, err);
-    }
+    SR_TRY(sr_raftlog_frame_decrypt(scan->aead, position_of(scan, found->end), frame, bytes, tag,
+                                    err));
+    SR_TRY(check_entries(frame, bytes + SR_RAFTLOG_FRAME_HEADER, &found->term_max, err));
+    SR_TRY(accept_frame(scan, found, frame, tag, err));
     *ret_more = true;
-    return status;
+    return SR_OK;
 }
 
 /* Scans the frame at found->end. */
@@ -247,11 +237,8 @@ static int scan_frames(struct scan *scan, struct sr_raftlog_scan *found, uint64_
     size_t count = 0;
 
     while (more && found->end < limit) {
-        int status = scan_frame(scan, found, newest, &more, err);
-        if (status != SR_OK) {
-            sr_err_prefix(err, "frame %zu at %llu", count, (unsigned long long)found->end);
-            return status;
-        }
+        SR_TRY_PREFIX(scan_frame(scan, found, newest, &more, err), err, "frame %zu at %llu", count,
+                      (unsigned long long)found->end);
         count++;
     }
     if (!newest && found->end != end) {
@@ -264,67 +251,50 @@ static int scan_frames(struct scan *scan, struct sr_raftlog_scan *found, uint64_
 int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
                             uint64_t end, struct sr_raftlog_scan *ret, struct sr_err *err)
 {
-    struct scan scan = {.log = log, .index = index, .number = number};
+    SR_AUTO(unload) struct scan scan = {.log = log, .index = index, .number = number};
     struct sr_raftlog_scan found = {.end = SR_RAFTLOG_SECTOR};
 
-    int status = load(&scan, end, err);
-    if (status == SR_OK) {
-        status = decrypt_header(&scan, &found.header, err);
-    }
-    if (status != SR_OK) {
-        goto out;
-    }
+    SR_TRY(load(&scan, end, err));
+    SR_TRY(decrypt_header(&scan, &found.header, err));
     found.size = scan.file_size;
     memcpy(found.tag, found.header.tag, sizeof(found.tag));
     if (index->count == 0) {
         index->last_index = found.header.next_index - 1;
     } else if (found.header.next_index != index->last_index + 1) {
-        status = sr_err_set(err, SR_CORRUPT, "the segment starts at index %llu instead of %llu",
-                            (unsigned long long)found.header.next_index,
-                            (unsigned long long)index->last_index + 1);
-        goto out;
+        return sr_err_set(err, SR_CORRUPT, "the segment starts at index %llu instead of %llu",
+                          (unsigned long long)found.header.next_index,
+                          (unsigned long long)index->last_index + 1);
     }
     if (end == 0 && found.header.size != scan.file_size) {
-        status =
-            sr_err_set(err, SR_CORRUPT, "the segment has %llu bytes instead of %llu",
-                       (unsigned long long)scan.file_size, (unsigned long long)found.header.size);
-        goto out;
+        return sr_err_set(err, SR_CORRUPT, "the segment has %llu bytes instead of %llu",
+                          (unsigned long long)scan.file_size,
+                          (unsigned long long)found.header.size);
     }
     sr_raftlog_index_add_segment(index, number, found.size, found.header.preamble);
-    status = scan_frames(&scan, &found, end, err);
-    if (status == SR_OK) {
-        *ret = found;
-    }
-out:
-    unload(&scan);
-    return status;
+    SR_TRY(scan_frames(&scan, &found, end, err));
+    *ret = found;
+    return SR_OK;
 }
 
 int sr_raftlog_scan_header(struct sr_raftlog *log, uint64_t number,
                            struct sr_raftlog_segment_header *ret, struct sr_err *err)
 {
-    struct scan scan = {.log = log, .number = number};
-    int status = load(&scan, SR_RAFTLOG_SECTOR, err);
-    if (status == SR_OK) {
-        status = decrypt_header(&scan, ret, err);
-    }
-    unload(&scan);
-    return status;
+    SR_AUTO(unload) struct scan scan = {.log = log, .number = number};
+    SR_TRY(load(&scan, SR_RAFTLOG_SECTOR, err));
+    return decrypt_header(&scan, ret, err);
 }
 
 int sr_raftlog_scan_unused(struct sr_raftlog *log, uint64_t number, struct sr_err *err)
 {
-    struct scan scan = {.log = log, .number = number};
+    SR_AUTO(unload) struct scan scan = {.log = log, .number = number};
     struct sr_raftlog_segment_header header;
-    int status = load(&scan, 0, err);
-    if (status == SR_OK && !rest_is_zero(&scan, 0)) {
-        status = decrypt_header(&scan, &header, err);
-        if (status == SR_OK && !rest_is_zero(&scan, SR_RAFTLOG_SECTOR)) {
-            status =
-                sr_err_set(err, SR_CORRUPT,
-                           "in use, but not listed in the vote file: the vote file is outdated");
+    SR_TRY(load(&scan, 0, err));
+    if (!rest_is_zero(&scan, 0)) {
+        SR_TRY(decrypt_header(&scan, &header, err));
+        if (!rest_is_zero(&scan, SR_RAFTLOG_SECTOR)) {
+            return sr_err_set(err, SR_CORRUPT,
+                              "in use, but not listed in the vote file: the vote file is outdated");
         }
     }
-    unload(&scan);
-    return status;
+    return SR_OK;
 }

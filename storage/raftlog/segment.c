@@ -48,6 +48,14 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
     return status;
 }
 
+static int fill_and_sync(struct sr_raftlog *log, uint64_t size, char name[SR_RAFTLOG_NAME_BYTES],
+                         int fd, struct sr_err *err)
+{
+    SR_TRY(fill_with_zeros(log, fd, size, err));
+    SR_TRY(sr_raftlog_sync_file(log, fd, name, err));
+    return sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
+}
+
 int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t size, int *ret_fd,
                               struct sr_err *err)
 {
@@ -61,13 +69,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
     }
     sr_raftlog_make_direct(log, fd);
-    status = fill_with_zeros(log, fd, size, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, fd, name, err);
-    }
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
-    }
+    status = fill_and_sync(log, size, name, fd, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "create segment %s", name);
         close(fd);
@@ -86,25 +88,15 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
                         struct sr_aead **ret_aead, struct sr_err *err)
 {
     _Alignas(SR_RAFTLOG_ALIGN) uint8_t sector[SR_RAFTLOG_SECTOR];
-    struct sr_aead *aead = NULL;
-    int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, header->preamble,
-                                      &aead, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_segment_header_encrypt(header, aead, sector, err);
-    }
-    if (status == SR_OK) {
-        status = sr_raftlog_write_file(log, fd, sector, sizeof(sector), 0, "segment header", err);
-        /* The file system copies on write. The header may be partly written, so fail the log. */
-        status = status == SR_NO_SPACE ? sr_raftlog_fail(log, err) : status;
-    }
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, fd, "segment header", err);
-    }
-    if (status != SR_OK) {
-        sr_aead_free(aead);
-        return status;
-    }
-    *ret_aead = aead;
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = NULL;
+    SR_TRY(sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, header->preamble, &aead,
+                                err));
+    SR_TRY(sr_raftlog_segment_header_encrypt(header, aead, sector, err));
+    int status = sr_raftlog_write_file(log, fd, sector, sizeof(sector), 0, "segment header", err);
+    /* The file system copies on write. The header may be partly written, so fail the log. */
+    SR_TRY(status == SR_NO_SPACE ? sr_raftlog_fail(log, err) : status);
+    SR_TRY(sr_raftlog_sync_file(log, fd, "segment header", err));
+    *ret_aead = SR_TAKE(aead);
     return SR_OK;
 }
 
@@ -127,27 +119,23 @@ int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t s
     sr_check(fd >= 0 && fd != log->writer.fd); /* the writer's file is closed below */
     struct sr_raftlog_writer *writer = &log->writer;
     struct sr_raftlog_segment_header header = {.number = number, .size = size};
-    struct sr_aead *aead = NULL;
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = NULL;
 
     header.next_index = log->index.last_index + 1; /* only this thread changes it */
     if (!fresh) {
         header.prev_end = writer->end;
         memcpy(header.prev_tag, writer->tag, sizeof(header.prev_tag));
     }
-    int status = write_header(log, &header, fd, &aead, err);
-    if (status == SR_OK) {
-        status = store_newest(log, number, fresh, err);
-    }
-    if (status != SR_OK) {
-        sr_aead_free(aead);
-        return sr_err_prefix(err, "start segment %llu", (unsigned long long)number);
-    }
+    SR_TRY_PREFIX(write_header(log, &header, fd, &aead, err), err, "start segment %llu",
+                  (unsigned long long)number);
+    SR_TRY_PREFIX(store_newest(log, number, fresh, err), err, "start segment %llu",
+                  (unsigned long long)number);
     sr_aead_free(writer->aead);
     if (writer->fd >= 0) {
         close(writer->fd);
     }
     *writer = (struct sr_raftlog_writer){
-        .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .aead = aead};
+        .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .aead = SR_TAKE(aead)};
     writer->data_key_id = sr_raftlog_epoch_key(header.preamble);
     memcpy(writer->tag, header.tag, sizeof(writer->tag));
     struct stat info;
@@ -189,21 +177,26 @@ static int take_segment(struct sr_raftlog *log, uint64_t size, int *ret_fd, uint
     return sr_raftlog_segment_create(log, number, size, ret_fd, err);
 }
 
+static int start_next(struct sr_raftlog *log, bool fresh, uint64_t *size, uint64_t min_size,
+                      struct sr_err *err)
+{
+    int fd = -1;
+    SR_TRY(take_segment(log, *size > min_size ? *size : min_size, &fd, size, err));
+    int status = sr_raftlog_segment_start(log, next_number(log), *size, fd, fresh, err);
+    if (status != SR_OK) {
+        close(fd);
+    }
+    return status;
+}
+
 int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, struct sr_err *err)
 {
     uint64_t size = log->segment_bytes;
     uint64_t min_size = (bytes + (uint64_t)2 * SR_RAFTLOG_SECTOR + 4095) / 4096 * 4096;
-    int fd = -1;
 
     sr_raftlog_set_urgent(log, true);
     sr_raftlog_lock(&log->prepare_mutex);
-    int status = take_segment(log, size > min_size ? size : min_size, &fd, &size, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_segment_start(log, next_number(log), size, fd, fresh, err);
-        if (status != SR_OK) {
-            close(fd);
-        }
-    }
+    int status = start_next(log, fresh, &size, min_size, err);
     sr_raftlog_unlock(&log->prepare_mutex);
     return status;
 }

@@ -14,6 +14,12 @@
 #include "base/file.h"
 #include "storage/raftlog/internal.h"
 
+static int verify_vote_locked(struct sr_raftlog *log, struct sr_err *err)
+{
+    SR_TRY(sr_raftlog_usable(log, err));
+    return sr_raftlog_vote_verify(log, log->vote.sequence, err);
+}
+
 static int verify_vote(struct sr_raftlog *log, struct sr_err *err)
 {
     sr_raftlog_lock(&log->vote_mutex);
@@ -23,8 +29,7 @@ static int verify_vote(struct sr_raftlog *log, struct sr_err *err)
         return SR_OK;
     }
     sr_raftlog_lock(&log->vote_mutex);
-    int status = sr_raftlog_usable(log, err);
-    status = status == SR_OK ? sr_raftlog_vote_verify(log, log->vote.sequence, err) : status;
+    int status = verify_vote_locked(log, err);
     sr_raftlog_unlock(&log->vote_mutex);
     return status;
 }
@@ -88,12 +93,17 @@ static int verify_segments(struct sr_raftlog *log, struct sr_err *err)
     return SR_OK;
 }
 
+static int verify_files(struct sr_raftlog *log, struct sr_err *err)
+{
+    SR_TRY(verify_vote(log, err));
+    SR_TRY(verify_manifest(log, err));
+    return verify_segments(log, err);
+}
+
 int sr_raftlog_verify(struct sr_raftlog *log, struct sr_err *err)
 {
     SR_TRY(sr_file_verify_open(log->dir, log->dir_fd, err));
-    int status = verify_vote(log, err);
-    status = status == SR_OK ? verify_manifest(log, err) : status;
-    status = status == SR_OK ? verify_segments(log, err) : status;
+    int status = verify_files(log, err);
     if (status == SR_KEY || status == SR_FORMAT) { /* this process has read or written them */
         status = err->status = SR_CORRUPT;
     }

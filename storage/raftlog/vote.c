@@ -61,11 +61,8 @@ static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_ra
 {
     struct sr_raftlog_vote slots[2];
     for (size_t i = 0; i < 2; i++) {
-        int status = decrypt_slot(log, file + i * SR_RAFTLOG_SECTOR, &slots[i], err);
-        if (status != SR_OK) {
-            sr_err_prefix(err, "slot %zu", i);
-            return status;
-        }
+        SR_TRY_PREFIX(decrypt_slot(log, file + i * SR_RAFTLOG_SECTOR, &slots[i], err), err,
+                      "slot %zu", i);
         if (slots[i].sequence != 0 && slots[i].sequence % 2 != i) {
             return sr_err_set(err, SR_CORRUPT, "slot %zu: its sequence belongs to the other slot",
                               i);
@@ -110,11 +107,8 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
         return sr_err_set(err, SR_CORRUPT, "vote file: size is %lld bytes instead of %zu",
                           (long long)size, FILE_BYTES);
     }
-    int status = choose_slot(log, file, &log->vote, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "vote file");
-    }
-    return status;
+    SR_TRY_PREFIX(choose_slot(log, file, &log->vote, err), err, "vote file");
+    return SR_OK;
 }
 
 int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err)
@@ -128,14 +122,15 @@ int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_
     if (size < 0) {
         return sr_err_errno(err, SR_IO, (int)-size, "read " NAME);
     }
-    int status = (size_t)size == FILE_BYTES
-                     ? choose_slot(log, file, &stored, err)
-                     : sr_err_set(err, SR_CORRUPT, "size is %lld bytes instead of %zu",
-                                  (long long)size, FILE_BYTES);
-    if (status == SR_OK && stored.sequence < sequence) {
-        status = sr_err_set(err, SR_CORRUPT, "it was overwritten with an older copy");
+    if ((size_t)size != FILE_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "vote file: size is %lld bytes instead of %zu",
+                          (long long)size, FILE_BYTES);
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "vote file");
+    SR_TRY_PREFIX(choose_slot(log, file, &stored, err), err, "vote file");
+    if (stored.sequence < sequence) {
+        return sr_err_set(err, SR_CORRUPT, "vote file: it was overwritten with an older copy");
+    }
+    return SR_OK;
 }
 
 int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err)

@@ -60,16 +60,14 @@ static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view
                       struct sr_err *err)
 {
     const struct sr_audit_span *log = &reader->audit_log;
-    int status = sr_audit_span_load(&view->decryptor, view->txn, &reader->audit_log, err);
-    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, log);
+    SR_TRY(sr_audit_span_load(&view->decryptor, view->txn, &reader->audit_log, err));
+    SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, log);
 
-    if (status == SR_OK && reader->audit_after > log->base.number) {
-        status = sr_audit_seek(&cursor, reader->audit_after, err);
+    if (reader->audit_after > log->base.number) {
+        SR_TRY(sr_audit_seek(&cursor, reader->audit_after, err));
     }
     reader->info.audit = (struct sr_audit_span){cursor.at, log->head};
     reader->audit_after = cursor.at.number;
-    sr_audit_cursor_close(&cursor);
-    SR_TRY(status);
     return sr_system_record_read(&sr_system_record_types[SR_SYSTEM_AUDIT], &view->decryptor,
                                  view->txn, &reader->audit_record, NULL, err);
 }
@@ -114,34 +112,31 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     return SR_OK;
 }
 
+static int pin_and_load(struct sr_store *store, struct sr_incremental_bounds bounds,
+                        struct sr_incremental_reader *reader, struct sr_incremental_info *info,
+                        struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_pin_begin(store, &reader->pin, err));
+    reader->pinned = true;
+    SR_TRY(sr_view_open(store, &view, err));
+    SR_TRY(load_state(reader, view, bounds.until_max, err));
+    SR_TRY(sr_snapshot_requests_find(store, view, info->since, info->until,
+                                     &reader->position.request, &reader->request_end, err));
+    return sr_snapshot_leases_read_since(view, info->since, &reader->leases, err);
+}
+
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
                                struct sr_incremental_reader **ret, struct sr_err *err)
 {
     struct sr_incremental_reader *reader = sr_zalloc(sizeof(*reader));
     struct sr_incremental_info *info = &reader->info;
-    struct sr_view *view = NULL;
-    int status;
 
     reader->store = store;
     reader->audit_after = bounds.audit_since;
     reader->cluster_id = store->options.cluster_id;
     info->since = bounds.since > 0 ? bounds.since : 0;
-    status = sr_pin_begin(store, &reader->pin, err);
-    reader->pinned = status == SR_OK;
-    if (status == SR_OK) {
-        status = sr_view_open(store, &view, err);
-    }
-    if (status == SR_OK) {
-        status = load_state(reader, view, bounds.until_max, err);
-    }
-    if (status == SR_OK) {
-        status = sr_snapshot_requests_find(store, view, info->since, info->until,
-                                           &reader->position.request, &reader->request_end, err);
-    }
-    if (status == SR_OK) {
-        status = sr_snapshot_leases_read_since(view, info->since, &reader->leases, err);
-    }
-    sr_view_close(view);
+    int status = pin_and_load(store, bounds, reader, info, err);
     if (status != SR_OK) {
         sr_incremental_reader_close(reader);
         status = sr_err_prefix(err, "read incremental backup since revision %lld",
@@ -223,29 +218,27 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
 static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *view,
                          struct sr_snapshot_position *after, struct sr_err *err)
 {
+    SR_AUTO(sr_event_reader_close)
     struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
     int64_t last = reader->info.until;
     struct sr_event event;
-    int status = SR_OK;
 
     if (reader->chunk.size == 0) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
     }
-    for (unsigned i = 0; status == SR_OK && i < BATCH_EVENTS; i++) {
-        status = sr_event_read(&events, after->revision, after->sub, &event, err);
-        if (status == SR_OK && event.version.mod_revision > last) {
-            status = SR_NOT_FOUND;
+    for (unsigned i = 0; i < BATCH_EVENTS; i++) {
+        int status = sr_event_read(&events, after->revision, after->sub, &event, err);
+        reader->exhausted =
+            status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last);
+        if (reader->exhausted) {
+            return after->revision == last && after->sub > 0
+                       ? SR_DONE
+                       : sr_err_set(err, SR_REJECTED, "revision %lld is missing", (long long)last);
         }
-        reader->exhausted = status == SR_NOT_FOUND;
-        if (status == SR_OK) {
-            status = add_event(reader, &event, &events.plain, after, err);
-        }
+        SR_TRY(status);
+        SR_TRY(add_event(reader, &event, &events.plain, after, err));
     }
-    sr_event_reader_close(&events);
-    if (reader->exhausted && (after->revision != last || after->sub == 0)) {
-        return sr_err_set(err, SR_REJECTED, "revision %lld is missing", (long long)last);
-    }
-    return status;
+    return SR_OK;
 }
 
 /* Fill the chunk with versions. SR_NOT_FOUND: it is complete. */
@@ -253,30 +246,27 @@ static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_p
                       struct sr_err *err)
 {
     struct sr_store *store = reader->store;
-    struct sr_view *view = NULL;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_view_open(store, &view, err));
-    int status = SR_OK;
     if (sr_pin_is_expired(store, &reader->pin)) {
-        status = sr_err_set(err, SR_REJECTED,
-                            "read canceled because it blocked compaction for too long or the disk "
-                            "is full; restart it");
-    } else if (reader->step == STEP_AUDIT) {
+        return sr_err_set(err, SR_REJECTED,
+                          "read canceled because it blocked compaction for too long or the disk "
+                          "is full; restart it");
+    }
+    if (reader->step == STEP_AUDIT) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
-        status =
-            sr_audit_read(view, &reader->info.audit, &reader->audit_after, &reader->chunk, err);
-        status = status == SR_OK ? SR_NOT_FOUND : status;
-    } else if (reader->step == STEP_REQUESTS) {
+        SR_TRY(sr_audit_read(view, &reader->info.audit, &reader->audit_after, &reader->chunk, err));
+        return SR_NOT_FOUND;
+    }
+    if (reader->step == STEP_REQUESTS) {
         uint64_t first = after->request;
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_REQUESTS);
-        status = sr_snapshot_requests_add(store, view, &after->request, reader->request_end,
-                                          &reader->chunk, err);
+        SR_TRY(sr_snapshot_requests_add(store, view, &after->request, reader->request_end,
+                                        &reader->chunk, err));
         after->requests += after->request - first;
-        status = status == SR_OK ? SR_NOT_FOUND : status;
-    } else {
-        status = fill_versions(reader, view, after, err);
+        return SR_NOT_FOUND;
     }
-    sr_view_close(view);
-    return status;
+    return fill_versions(reader, view, after, err);
 }
 
 static void fill_header(struct sr_incremental_reader *reader)

@@ -132,14 +132,12 @@ int sr_pipeline_run(const struct sr_pipeline *pipeline, struct sr_err *err)
 {
     struct sr_snapshot_chunk chunk = {0};
     int status = SR_OK;
-    for (uint64_t bytes = 0; status == SR_OK && !chunk.last; bytes += chunk.data.size) {
+    for (uint64_t bytes = 0; !chunk.last; bytes += chunk.data.size) {
         if (bytes >= SR_PIPELINE_SERIAL_BYTES && run_concurrently(pipeline, &status, err)) {
             break;
         }
-        status = pipeline->produce(pipeline->producer, &chunk, err);
-        if (status == SR_OK) {
-            status = pipeline->consume(pipeline->consumer, &chunk, err);
-        }
+        SR_TRY(pipeline->produce(pipeline->producer, &chunk, err));
+        SR_TRY(pipeline->consume(pipeline->consumer, &chunk, err));
     }
     return status;
 }

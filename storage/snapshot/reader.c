@@ -68,33 +68,25 @@ static void close_system_records(struct system_records *system_records)
 
 static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
 {
-    struct system_records system_records = {0};
-    int status = read_system_records(reader, view, &system_records, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
-                                               &reader->request_first, &reader->request_count, err);
+    SR_AUTO(close_system_records) struct system_records system_records = {0};
+    SR_TRY(read_system_records(reader, view, &system_records, err));
+    SR_TRY(sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
+                                         &reader->request_first, &reader->request_count, err));
+    SR_TRY(sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err));
+    struct sr_snapshot_header header = {.cluster_id = reader->cluster_id,
+                                        .state = reader->state,
+                                        .request_first = reader->request_first,
+                                        .request_count = reader->request_count,
+                                        .lease_count =
+                                            reader->leases.size / sizeof(struct sr_lease)};
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        header.system_records[id] = (struct sr_snapshot_system_record){
+            {system_records.packed[id].data, system_records.packed[id].size},
+            {system_records.secret[id].data, system_records.secret[id].size}};
     }
-    if (status == SR_OK) {
-        status = sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err);
-    }
-    if (status == SR_OK) {
-        struct sr_snapshot_header header = {.cluster_id = reader->cluster_id,
-                                            .state = reader->state,
-                                            .request_first = reader->request_first,
-                                            .request_count = reader->request_count,
-                                            .lease_count =
-                                                reader->leases.size / sizeof(struct sr_lease)};
-        for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
-            header.system_records[id] = (struct sr_snapshot_system_record){
-                {system_records.packed[id].data, system_records.packed[id].size},
-                {system_records.secret[id].data, system_records.secret[id].size}};
-        }
-        sr_snapshot_header_pack(&header, &reader->header);
-        status = sr_snapshot_id((struct sr_bytes){reader->header.data, reader->header.size},
-                                reader->info.id, err);
-    }
-    close_system_records(&system_records);
-    return status;
+    sr_snapshot_header_pack(&header, &reader->header);
+    return sr_snapshot_id((struct sr_bytes){reader->header.data, reader->header.size},
+                          reader->info.id, err);
 }
 
 /* The progress of compaction is stored beside the state. */
@@ -121,25 +113,25 @@ static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, s
     return status;
 }
 
+static int pin_and_load(struct sr_store *store, struct sr_snapshot_reader *reader,
+                        struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_pin_begin(store, &reader->pin, err));
+    reader->pinned = true;
+    SR_TRY(sr_view_open(store, &view, err));
+    return load_state(reader, view, err);
+}
+
 static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_backup,
                        struct sr_snapshot_reader **ret, struct sr_err *err)
 {
     struct sr_snapshot_reader *reader = sr_zalloc(sizeof(*reader));
-    struct sr_view *view = NULL;
-    int status;
 
     reader->store = store;
     reader->is_backup = is_backup;
     reader->cluster_id = cluster_id;
-    status = sr_pin_begin(store, &reader->pin, err);
-    reader->pinned = status == SR_OK;
-    if (status == SR_OK) {
-        status = sr_view_open(store, &view, err);
-    }
-    if (status == SR_OK) {
-        status = load_state(reader, view, err);
-    }
-    sr_view_close(view);
+    int status = pin_and_load(store, reader, err);
     if (status != SR_OK) {
         sr_snapshot_reader_close(reader);
         status = sr_err_prefix(err, "start snapshot");
@@ -305,21 +297,20 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
 static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view,
                          struct sr_snapshot_position *after, struct sr_err *err)
 {
+    SR_AUTO(sr_event_reader_close)
     struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
     struct sr_event event;
-    int status = SR_OK;
 
-    for (unsigned i = 0; status == SR_OK && i < BATCH_EVENTS; i++) {
-        status = sr_event_read(&events, after->revision, after->sub, &event, err);
-        if (status == SR_OK && event.version.mod_revision > reader->state.revision) {
-            status = SR_NOT_FOUND;
+    for (unsigned i = 0; i < BATCH_EVENTS; i++) {
+        int status = sr_event_read(&events, after->revision, after->sub, &event, err);
+        if (status == SR_NOT_FOUND ||
+            (status == SR_OK && event.version.mod_revision > reader->state.revision)) {
+            return SR_DONE;
         }
-        if (status == SR_OK) {
-            status = add_event(reader, view, &event, &events.plain, after, err);
-        }
+        SR_TRY(status);
+        SR_TRY(add_event(reader, view, &event, &events.plain, after, err));
     }
-    sr_event_reader_close(&events);
-    return status;
+    return SR_OK;
 }
 
 static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err)
@@ -336,26 +327,22 @@ static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
                       struct sr_err *err)
 {
     struct sr_store *store = reader->store;
-    struct sr_view *view = NULL;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_view_open(store, &view, err));
-    int status = check_pin(reader, err);
-    if (status != SR_OK) {
-        sr_view_close(view);
-        return status;
-    }
+    SR_TRY(check_pin(reader, err));
     if (after->requests < reader->request_count) {
-        status = fill_requests(reader, view, after, err);
-        status = status == SR_OK ? SR_NOT_FOUND : status;
-    } else if (audit_before(reader, after) < reader->state.audit.head.number) {
-        status = fill_audit(reader, view, after, err);
+        SR_TRY(fill_requests(reader, view, after, err));
+        return SR_NOT_FOUND;
+    }
+    if (audit_before(reader, after) < reader->state.audit.head.number) {
+        SR_TRY(fill_audit(reader, view, after, err));
     } else {
         if (reader->chunk.size == 0) {
             sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
         }
-        status = fill_versions(reader, view, after, err);
+        SR_TRY(fill_versions(reader, view, after, err));
     }
-    sr_view_close(view);
-    return status;
+    return SR_OK;
 }
 
 /* The keys of subjects follow the leases. SR_NOT_FOUND: @chunk comes after them. */

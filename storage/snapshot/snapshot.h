@@ -101,6 +101,8 @@ int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapsho
                             struct sr_err *err);
 void sr_snapshot_reader_close(
     struct sr_snapshot_reader *reader); /* before the store; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_snapshot_reader_close, 
+    struct sr_snapshot_reader *);
 
 /* ---- Writer ---- */
 
@@ -152,6 +154,7 @@ int sr_snapshot_writer_put(struct sr_snapshot_writer *writer, const struct sr_sn
 int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *err);
 /* Closes @writer, which may be NULL. Durable data remains, so that another writer can resume. */
 void sr_snapshot_writer_close(struct sr_snapshot_writer *writer);
+SR_DEFINE_AUTO_PTR(sr_snapshot_writer_close, struct sr_snapshot_writer *);
 
 /* Reads and authenticates every record and deduplication entry of @store in batches, as a snapshot
  * would, without writing. @ret_bytes is roughly the size of names and values. Fails as the reader

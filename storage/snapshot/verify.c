@@ -26,19 +26,15 @@ int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err
 int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],
                        sr_snapshot_throttle_fn *throttle, void *arg, struct sr_err *err)
 {
-    struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(store, &reader, err);
+    SR_TRY(sr_snapshot_reader_open(store, &reader, err));
 
-    while (status == SR_OK) {
-        status = sr_snapshot_reader_next(reader, &chunk, err);
-        if (status == SR_OK && throttle != NULL && !throttle(arg, chunk.data.size)) {
-            status = sr_err_set(err, SR_CLOSED, "verification canceled");
+    while (!chunk.last) {
+        SR_TRY(sr_snapshot_reader_next(reader, &chunk, err));
+        if (throttle != NULL && !throttle(arg, chunk.data.size)) {
+            return sr_err_set(err, SR_CLOSED, "verification canceled");
         }
-    }
-    sr_snapshot_reader_close(reader);
-    if (status != SR_NOT_FOUND) {
-        return status;
     }
     if (memcmp(chunk.content, content, SR_SNAPSHOT_HASH_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT, "the data read back does not match what was staged");

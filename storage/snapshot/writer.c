@@ -70,7 +70,7 @@ static int use_header(struct sr_snapshot_writer *writer, struct sr_bytes chunk, 
 static int load_position(struct sr_snapshot_writer *writer, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     size_t size = 0;
     int status = sr_meta_plaintext_size(&store->lmdb, txn, "incoming", &size, err);
 
@@ -79,24 +79,20 @@ static int load_position(struct sr_snapshot_writer *writer, MDB_txn *txn, struct
                    ? SR_OK
                    : sr_err_set(err, SR_EXISTS, "the directory holds a state that was not staged");
     }
-    if (status == SR_OK && size <= SR_SNAPSHOT_POSITION_BYTES) {
-        status = sr_err_set(err, SR_CORRUPT, "meta: incoming has %zu bytes", size);
+    SR_TRY(status);
+    if (size <= SR_SNAPSHOT_POSITION_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "meta: incoming has %zu bytes", size);
     }
-    if (status == SR_OK) {
-        status = sr_meta_get_decrypted(&store->decryptor, txn, "incoming",
-                                       sr_buf_extend(&packed, size), size, err);
-    }
-    if (status == SR_OK) {
-        sr_snapshot_position_unpack(packed.data, &writer->durable);
-        status = use_header(writer,
-                            (struct sr_bytes){packed.data + SR_SNAPSHOT_POSITION_BYTES,
-                                              size - SR_SNAPSHOT_POSITION_BYTES},
-                            err);
-    }
-    sr_buf_close(&packed);
+    SR_TRY(sr_meta_get_decrypted(&store->decryptor, txn, "incoming", sr_buf_extend(&packed, size),
+                                 size, err));
+    sr_snapshot_position_unpack(packed.data, &writer->durable);
+    SR_TRY(use_header(writer,
+                      (struct sr_bytes){packed.data + SR_SNAPSHOT_POSITION_BYTES,
+                                        size - SR_SNAPSHOT_POSITION_BYTES},
+                      err));
     writer->position = writer->durable;
     memcpy(writer->expected, writer->durable.content, sizeof(writer->expected));
-    return status;
+    return SR_OK;
 }
 
 static int resume(struct sr_snapshot_writer *writer, struct sr_err *err)
@@ -119,26 +115,20 @@ int sr_snapshot_writer_open_new_cluster(const struct sr_snapshot_writer_options 
                                         const struct sr_snapshot_new_cluster *new_cluster,
                                         struct sr_snapshot_writer **ret, struct sr_err *err)
 {
+    SR_AUTO_PTR(sr_snapshot_writer_close)
     struct sr_snapshot_writer *writer = sr_zalloc(sizeof(*writer));
-    int status;
 
     writer->options = *options;
     writer->dir = sr_strdup(options->dir);
     writer->options.dir = writer->dir;
     writer->new_cluster = new_cluster;
-    status = sr_snapshot_writer_reopen(writer, 0, err);
-    if (status == SR_OK) {
-        sr_check(mdb_env_set_flags(writer->store->lmdb.env, MDB_NOSYNC, options->defers_sync) == 0);
-        status = resume(writer, err);
+    SR_TRY_PREFIX(sr_snapshot_writer_reopen(writer, 0, err), err, "stage snapshot");
+    sr_check(mdb_env_set_flags(writer->store->lmdb.env, MDB_NOSYNC, options->defers_sync) == 0);
+    SR_TRY_PREFIX(resume(writer, err), err, "stage snapshot");
+    if (new_cluster != NULL && writer->position.chunk > 0) {
+        return sr_err_set(err, SR_EXISTS, "stage snapshot: the directory is not empty");
     }
-    if (status == SR_OK && new_cluster != NULL && writer->position.chunk > 0) {
-        status = sr_err_set(err, SR_EXISTS, "the directory is not empty");
-    }
-    if (status != SR_OK) {
-        sr_snapshot_writer_close(writer);
-        return sr_err_prefix(err, "stage snapshot");
-    }
-    *ret = writer;
+    *ret = SR_TAKE(writer);
     return SR_OK;
 }
 
@@ -222,19 +212,15 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
 
 static int put_header(struct sr_snapshot_writer *writer, struct sr_bytes data, struct sr_err *err)
 {
-    int status = use_header(writer, data, err);
+    SR_TRY(use_header(writer, data, err));
 
-    if (status == SR_OK) {
-        status = sr_snapshot_id(data, writer->position.id, err);
-    }
-    if (status == SR_OK) {
-        writer->store->apply.requests = writer->point.state.requests;
-        sr_requests_start(writer->store);
-    }
+    SR_TRY(sr_snapshot_id(data, writer->position.id, err));
+    writer->store->apply.requests = writer->point.state.requests;
+    sr_requests_start(writer->store);
     writer->store->apply.audit.base = writer->point.state.audit.base;
     writer->store->apply.audit.head = writer->point.state.audit.base;
     writer->position.request = writer->point.request_first;
-    return status;
+    return SR_OK;
 }
 
 static int put_leases(struct sr_snapshot_writer *writer, struct sr_reader *reader,
@@ -350,24 +336,23 @@ static int put_versions(struct sr_snapshot_writer *writer, struct sr_reader *rea
 
 static int put_trailer(struct sr_snapshot_writer *writer, struct sr_bytes data, struct sr_err *err)
 {
-    int status = sr_snapshot_trailer_check(data, &writer->position, err);
+    SR_TRY(sr_snapshot_trailer_check(data, &writer->position, err));
 
-    if (status == SR_OK && writer->position.requests != writer->point.request_count) {
-        status = sr_err_set(err, SR_CORRUPT, "deduplication entries are missing");
+    if (writer->position.requests != writer->point.request_count) {
+        return sr_err_set(err, SR_CORRUPT, "deduplication entries are missing");
     }
-    if (status == SR_OK && sr_lease_count(writer->store) != writer->point.lease_count) {
-        status = sr_err_set(err, SR_CORRUPT, "leases are missing");
+    if (sr_lease_count(writer->store) != writer->point.lease_count) {
+        return sr_err_set(err, SR_CORRUPT, "leases are missing");
     }
-    if (status == SR_OK &&
-        !sr_audit_link_equal(&writer->store->apply.audit.head, &writer->point.state.audit.head)) {
-        status = sr_err_set(err, SR_CORRUPT, "the audit log does not end at its head");
+    if (!sr_audit_link_equal(&writer->store->apply.audit.head, &writer->point.state.audit.head)) {
+        return sr_err_set(err, SR_CORRUPT, "the audit log does not end at its head");
     }
-    if (status == SR_OK && memcmp(&writer->store->apply.subjects, &writer->point.state.subjects,
-                                  sizeof(struct sr_subjects_point)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "subject keys are missing");
+    if (memcmp(&writer->store->apply.subjects, &writer->point.state.subjects,
+               sizeof(struct sr_subjects_point)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "subject keys are missing");
     }
     writer->position.revision = SR_SNAPSHOT_END;
-    return status;
+    return SR_OK;
 }
 
 static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
@@ -472,25 +457,22 @@ static int check_and_put(struct sr_snapshot_writer *writer, const struct sr_snap
                          bool is_hashed, struct sr_err *err)
 {
     struct sr_snapshot_position *position = &writer->position;
-    int status = check_chunk(writer, chunk, is_hashed, err);
-
-    if (status == SR_OK && starts_revision(writer, chunk)) {
-        status = sr_snapshot_writer_flush(writer, false, err);
+    writer->failed = true; /* until the chunk is stored */
+    SR_TRY(check_chunk(writer, chunk, is_hashed, err));
+    if (starts_revision(writer, chunk)) {
+        int status = sr_snapshot_writer_flush(writer, false, err);
+        writer->failed = status != SR_NO_SPACE; /* the caller may send the chunk again */
+        SR_TRY(status);
     }
-    if (status == SR_NO_SPACE) {
-        return status;
+    SR_TRY(put_content(writer, chunk, err));
+    if (!is_hashed) {
+        SR_TRY(update_expected_hash(writer, chunk, err));
     }
-    if (status == SR_OK) {
-        status = put_content(writer, chunk, err);
-    }
-    if (status == SR_OK && !is_hashed) {
-        status = update_expected_hash(writer, chunk, err);
-    }
-    writer->failed = status != SR_OK;
+    writer->failed = false;
     position->chunk++;
     position->bytes += chunk->data.size;
     memcpy(position->content, chunk->content, sizeof(position->content));
-    return status;
+    return SR_OK;
 }
 
 static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
@@ -559,10 +541,17 @@ static int read_back(void *arg, struct sr_err *err)
                               writer->options.arg, err);
 }
 
+static int flush_all(struct sr_snapshot_writer *writer, struct sr_store *store, struct sr_err *err)
+{
+    SR_TRY(sr_snapshot_writer_flush(writer, false, err)); /* finish a flush that ran out of space */
+    SR_TRY(set_state(writer, err));
+    SR_TRY(sr_snapshot_writer_flush(writer, true, err));
+    return sr_store_drain_index_buffer(store, err);
+}
+
 int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
-    int status;
 
     if (writer->failed || store == NULL) {
         return sr_err_set(err, SR_CLOSED, "stage snapshot: aborted by an earlier error");
@@ -570,24 +559,12 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     if (writer->position.revision != SR_SNAPSHOT_END) {
         return sr_err_set(err, SR_AGAIN, "stage snapshot: chunks are missing");
     }
-    status =
-        sr_snapshot_writer_flush(writer, false, err); /* finish a flush that ran out of space */
-    if (status == SR_OK) {
-        status = set_state(writer, err);
-    }
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_flush(writer, true, err);
-    }
-    if (status == SR_OK) {
-        status = sr_store_drain_index_buffer(store, err);
-    }
-    if (status == SR_NO_SPACE) {
+    int status = flush_all(writer, store, err);
+    if (status != SR_OK) {
+        writer->failed = status != SR_NO_SPACE;
         return sr_err_prefix(err, "stage snapshot");
     }
-    if (status == SR_OK) {
-        status =
-            sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
-    }
+    status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
     writer->failed = status != SR_OK;
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage snapshot");
 }

@@ -79,6 +79,19 @@ static void keep_outcome(struct sr_apply_context *context, const struct sr_outco
     context->body_bytes += outcome->body.size;
 }
 
+static int execute_and_audit(struct sr_store *store, const Strongroom__Command *command,
+                             struct sr_apply_context *context, bool wanted,
+                             struct sr_outcome *outcome, struct sr_err *err)
+{
+    int status = sr_execute_once(store, command, wanted, outcome, err);
+    context->entry_cost += sr_cost_end(&context->cost);
+    SR_TRY(status);
+    if (outcome->error != SR_API_ENTRY_FULL) { /* its node proposes it again */
+        SR_TRY(sr_audit_after(store, command, outcome->error, err));
+    }
+    return SR_OK;
+}
+
 static int apply_command(struct sr_store *store, const Strongroom__Command *command, uint64_t term,
                          const struct sr_outcome_sink *sink, struct sr_err *err)
 {
@@ -98,11 +111,7 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
     struct sr_usage usage = sr_usage_begin(store, command);
     sr_audit_before(store);
     context->cost = sr_cost_begin(store, context->entry_cost);
-    int status = sr_execute_once(store, command, wanted, &outcome, err);
-    context->entry_cost += sr_cost_end(&context->cost);
-    if (status == SR_OK && outcome.error != SR_API_ENTRY_FULL) { /* its node proposes it again */
-        status = sr_audit_after(store, command, outcome.error, err);
-    }
+    int status = execute_and_audit(store, command, context, wanted, &outcome, err);
     sr_usage_end(store, command, &usage, wanted);
     if (status == SR_OK && wanted) {
         keep_outcome(context, &outcome);
@@ -145,14 +154,11 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
                        const struct sr_outcome_sink *sink, struct sr_err *err)
 {
     struct sr_batch_reader batch;
-    int status = sr_batch_open(&batch, data, size, err);
-    if (status == SR_OK) {
-        status = enter_term(store, batch.term, err);
-    }
-    store->entry_time_ms = status == SR_OK ? batch.time_ms : 0;
+    SR_TRY(sr_batch_open(&batch, data, size, err));
+    SR_TRY(enter_term(store, batch.term, err));
+    store->entry_time_ms = batch.time_ms;
     store->apply_context->entry_cost = 0;
     struct sr_bytes packed;
-    SR_TRY(status);
     while (sr_batch_next(&batch, &packed)) {
         SR_TRY(apply_packed(store, packed, batch.term, sink, err));
     }
@@ -234,11 +240,11 @@ int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_
     if (!is_next(store, index, &status, err)) {
         return status;
     }
-    status = enter_term(store, term, &local);
-    if (status == SR_OK && (size == 0 || size > SR_CONFIGURATION_BYTES_MAX)) {
-        status = sr_err_set(&local, SR_FORMAT, "invalid Raft configuration size %zu", size);
+    if (enter_term(store, term, &local) != SR_OK) {
+        return fail_store(store, index, &local, err);
     }
-    if (status != SR_OK) {
+    if (size == 0 || size > SR_CONFIGURATION_BYTES_MAX) {
+        (void)sr_err_set(&local, SR_FORMAT, "invalid Raft configuration size %zu", size);
         return fail_store(store, index, &local, err);
     }
     store->apply.configuration_index = index;

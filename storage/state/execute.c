@@ -40,9 +40,9 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
             sr_range_get(change->view, sr_bytes_from(request->key), INT64_MAX, &version, err);
         if (status == SR_NOT_FOUND) {
             *ret_error = SR_API_KEY_NOT_FOUND;
-        } else if (status != SR_OK) {
-            return status;
+            return SR_OK;
         }
+        SR_TRY(status);
     }
     if (*ret_error != SR_API_NONE) {
         return SR_OK;
@@ -140,7 +140,6 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
                              struct sr_reply *reply, struct sr_err *err)
 {
     struct sr_change change = sr_change_begin(store, store->apply_context->hash);
-    int status = SR_OK;
     change.touched = store->apply_context->audit.is_enabled
                          ? &store->apply_context->audit.description.keys
                          : NULL;
@@ -150,57 +149,55 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
     change.subjects_known = sr_subjects_are_known(store, command);
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
-        status = apply_put(&change, command->put, reply, &outcome->error, err);
+        SR_TRY(apply_put(&change, command->put, reply, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
-        status = apply_delete(&change, command->delete_range, reply, &outcome->error, err);
+        SR_TRY(apply_delete(&change, command->delete_range, reply, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_TXN:
         outcome->error = sr_validate_txn(command->txn, txn_ops_max(store));
         if (outcome->error == SR_API_NONE) {
-            status = sr_txn_execute(&change, command->txn, reply, &outcome->error, err);
+            SR_TRY(sr_txn_execute(&change, command->txn, reply, &outcome->error, err));
         }
         sr_count(&store->metrics.txns, 1);
         break;
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
-        status = apply_compaction(store, store->apply_context->hash, command->compaction,
-                                  &outcome->error, err);
+        SR_TRY(apply_compaction(store, store->apply_context->hash, command->compaction,
+                                &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        status = apply_cluster(store, command, reply, &outcome->error, err);
+        SR_TRY(apply_cluster(store, command, reply, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        status = may_wait(command->backup)
-                     ? sr_policy_apply(&change, command, reply, &outcome->error, err)
-                     : sr_backup_apply(store, store->apply_context->hash, command->backup,
-                                       &outcome->error, err);
+        SR_TRY(may_wait(command->backup)
+                   ? sr_policy_apply(&change, command, reply, &outcome->error, err)
+                   : sr_backup_apply(store, store->apply_context->hash, command->backup,
+                                     &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
-        status = sr_lease_apply(&change, command->lease, outcome->term, grantor_of(store, command),
-                                reply, &outcome->error, err);
+        SR_TRY(sr_lease_apply(&change, command->lease, outcome->term, grantor_of(store, command),
+                              reply, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
-        status = sr_audit_execute(store, command->audit, &outcome->error, err);
+        SR_TRY(sr_audit_execute(store, command->audit, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
-        status = sr_users_apply(store, store->apply_context->hash, command->auth, command->wall_ms,
-                                &outcome->error, err);
+        SR_TRY(sr_users_apply(store, store->apply_context->hash, command->auth, command->wall_ms,
+                              &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
-        status = sr_erasure_apply(&change, command->erasure, command->wall_ms, reply,
-                                  &outcome->error, err);
+        SR_TRY(sr_erasure_apply(&change, command->erasure, command->wall_ms, reply, &outcome->error,
+                                err));
         break;
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        status = sr_policy_apply(&change, command, reply, &outcome->error, err);
+        SR_TRY(sr_policy_apply(&change, command, reply, &outcome->error, err));
         break;
     default:
         return sr_err_set(err, SR_FORMAT, "this version does not support the operation");
     }
-    if (status == SR_OK) {
-        status = sr_change_end(&change, err);
-    }
+    SR_TRY(sr_change_end(&change, err));
     outcome->revision = store->apply.revision;
-    return status;
+    return SR_OK;
 }
 
 static int execute(struct sr_store *store, const Strongroom__Command *command,
@@ -258,10 +255,8 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
                                 struct sr_request_name *ret_name, struct sr_outcome *outcome,
                                 struct sr_err *err)
 {
-    int status = sr_request_name(command, "", ret_name, err);
-    status = status == SR_OK
-                 ? sr_requests_find(store, ret_name, command->request_digest, outcome, err)
-                 : status;
+    SR_TRY(sr_request_name(command, "", ret_name, err));
+    int status = sr_requests_find(store, ret_name, command->request_digest, outcome, err);
     if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
         return status;
     }

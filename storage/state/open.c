@@ -49,42 +49,26 @@ static size_t count_block_keys(const struct sr_store *store)
 /* Loads what the last flush wrote, the entries missing from its index, and the request IDs. */
 static int load(struct sr_store *store, struct sr_err *err)
 {
-    MDB_txn *txn;
-    int status = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
+    SR_AUTO_PTR(mdb_txn_abort) MDB_txn *txn = NULL;
+    int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
 
-    if (status != 0) {
-        return sr_lmdb_failed(status, "load state", err);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "load state", err);
     }
-    status = sr_state_read(&store->decryptor, txn, &store->durable, &store->compaction,
-                           &store->index_buffer.indexed, &store->lmdb.digests, err);
-    if (status == SR_OK) {
-        status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
-    }
-    if (status == SR_OK) {
-        status = sr_system_records_load(store, txn, err);
-    }
-    if (status == SR_OK) {
-        status = sr_subject_file_load(store, txn, err);
-    }
-    if (status == SR_OK) {
-        status = sr_index_buffer_load(store, txn, err);
-    }
-    if (status == SR_OK) {
-        store->frozen_index = store->durable.applied_index;
-        store->apply = store->durable;
-        store->published = store->durable;
-        store->active->after = store->durable.revision;
-        status = sr_requests_load(store, txn, &store->decryptor, err);
-    }
-    if (status == SR_OK) {
-        status = sr_leases_load(store, txn, err);
-    }
-    if (status == SR_OK) {
-        store->request_count = (int64_t)sr_requests_count(store);
-        status = sr_shares_load(store, txn, err);
-    }
-    mdb_txn_abort(txn);
-    return status;
+    SR_TRY(sr_state_read(&store->decryptor, txn, &store->durable, &store->compaction,
+                         &store->index_buffer.indexed, &store->lmdb.digests, err));
+    SR_TRY(sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err));
+    SR_TRY(sr_system_records_load(store, txn, err));
+    SR_TRY(sr_subject_file_load(store, txn, err));
+    SR_TRY(sr_index_buffer_load(store, txn, err));
+    store->frozen_index = store->durable.applied_index;
+    store->apply = store->durable;
+    store->published = store->durable;
+    store->active->after = store->durable.revision;
+    SR_TRY(sr_requests_load(store, txn, &store->decryptor, err));
+    SR_TRY(sr_leases_load(store, txn, err));
+    store->request_count = (int64_t)sr_requests_count(store);
+    return sr_shares_load(store, txn, err);
 }
 
 /* Drains an oversized index buffer. One process never leaves this many entries, so several in a row
@@ -101,11 +85,10 @@ static int limit_index_buffer(struct sr_store *store, struct sr_err *err)
 
 int sr_store_open(const struct sr_store_options *options, struct sr_store **ret, struct sr_err *err)
 {
-    struct sr_store *store = sr_zalloc(sizeof(*store));
+    SR_AUTO_PTR(sr_store_close) struct sr_store *store = sr_zalloc(sizeof(*store));
     uint8_t initial[SR_STATE_BYTES];
     struct sr_state state;
     struct sr_compaction compaction;
-    int status;
 
     set_options(store, options);
     store->record_types = sr_system_record_types;
@@ -119,29 +102,21 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
 
     sr_state_init(&state, &compaction);
     sr_state_pack(initial, &state, &compaction, state.revision);
-    status = sr_lmdb_open(&store->options, (struct sr_bytes){initial, sizeof(initial)},
-                          &store->lmdb, err);
-    if (status == SR_OK) {
-        sr_decryptor_init(&store->decryptor, &store->lmdb);
-        status = load(store, err);
+    SR_TRY_PREFIX(sr_lmdb_open(&store->options, (struct sr_bytes){initial, sizeof(initial)},
+                               &store->lmdb, err),
+                  err, "open store");
+    sr_decryptor_init(&store->decryptor, &store->lmdb);
+    SR_TRY_PREFIX(load(store, err), err, "open store");
+    if (!options->is_read_only) {
+        SR_TRY_PREFIX(limit_index_buffer(store, err), err, "open store");
     }
-    if (status == SR_OK && !options->is_read_only) {
-        status = limit_index_buffer(store, err);
-    }
-    if (status == SR_OK) {
-        status = sr_view_new(store, &store->writer, err);
-    }
-    if (status != SR_OK) {
-        sr_store_close(store);
-        (void)sr_err_prefix(err, "open store");
-        return status;
-    }
+    SR_TRY_PREFIX(sr_view_new(store, &store->writer, err), err, "open store");
     store->counts = sr_count_index_new(store->durable.revision, count_block_keys(store));
     atomic_store(&store->compacting_to, store->compaction.target);
     atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
     atomic_store(&store->compaction_pending, sr_compaction_is_pending(&store->compaction));
     sr_store_refresh(store);
-    *ret = store;
+    *ret = SR_TAKE(store);
     return SR_OK;
 }
 

@@ -92,22 +92,18 @@ static int from_text(const struct sr_credentials_source *source, struct sr_crede
 {
     size_t size = 0;
     char *text = sr_secret_alloc(SR_CREDENTIALS_TEXT_MAX);
+    SR_AUTO_SECRET_FREE(text, SR_CREDENTIALS_TEXT_MAX);
     const char *profile = source->profile == NULL ? "default" : source->profile;
-    int status = source->file != NULL ? read_file(source->file, text, &size, err)
-                                      : sr_shell_run(source->command, source->canceled, text,
-                                                     SR_CREDENTIALS_TEXT_MAX, &size, err);
-    if (status != SR_OK && source->file == NULL) {
-        sr_err_prefix(err, "credentials_command");
+    if (source->file != NULL) {
+        SR_TRY(read_file(source->file, text, &size, err));
+    } else {
+        SR_TRY_PREFIX(sr_shell_run(source->command, source->canceled, text, SR_CREDENTIALS_TEXT_MAX,
+                                   &size, err),
+                      err, "credentials_command");
     }
-    if (status == SR_OK) {
-        status = sr_credentials_parse(text, size, profile, ret, err);
-        if (status != SR_OK) {
-            sr_err_prefix(err, "credentials %s",
-                          source->file != NULL ? source->file : "that the command printed");
-        }
-    }
-    sr_secret_free(text, SR_CREDENTIALS_TEXT_MAX);
-    return status;
+    SR_TRY_PREFIX(sr_credentials_parse(text, size, profile, ret, err), err, "credentials %s",
+                  source->file != NULL ? source->file : "that the command printed");
+    return SR_OK;
 }
 
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,

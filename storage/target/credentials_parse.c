@@ -165,11 +165,22 @@ static int parse_json(struct sr_bytes text, struct sr_credentials *ret, struct s
 {
     struct sr_json_tree tree;
     int status = sr_json_parse(text, &tree, err);
-    if (status == SR_OK && (tree.size < text.size || !parse_object(tree.root, ret, 0))) {
-        status = sr_err_set(err, SR_INVALID, "the JSON does not contain valid credentials");
-    }
+    bool is_valid = status == SR_OK && tree.size >= text.size && parse_object(tree.root, ret, 0);
     json_decref(tree.root);
-    return status;
+    SR_TRY(status);
+    return is_valid ? SR_OK
+                    : sr_err_set(err, SR_INVALID, "the JSON does not contain valid credentials");
+}
+
+static int parse_text(const char *profile, struct sr_bytes all, struct sr_credentials *ret,
+                      struct sr_err *err)
+{
+    SR_TRY(all.size > 0 && all.data[0] == '{' ? parse_json(all, ret, err)
+                                              : parse_lines(all, profile, ret, err));
+    if (ret->access_key[0] == 0 || ret->secret_key[0] == 0) {
+        return sr_err_set(err, SR_INVALID, "access key or secret key is missing");
+    }
+    return SR_OK;
 }
 
 int sr_credentials_parse(const char *text, size_t size, const char *profile,
@@ -177,11 +188,7 @@ int sr_credentials_parse(const char *text, size_t size, const char *profile,
 {
     struct sr_bytes all = trim((struct sr_bytes){(const uint8_t *)text, size});
     memset(ret, 0, sizeof(*ret));
-    int status = all.size > 0 && all.data[0] == '{' ? parse_json(all, ret, err)
-                                                    : parse_lines(all, profile, ret, err);
-    if (status == SR_OK && (ret->access_key[0] == 0 || ret->secret_key[0] == 0)) {
-        status = sr_err_set(err, SR_INVALID, "access key or secret key is missing");
-    }
+    int status = parse_text(profile, all, ret, err);
     if (status != SR_OK) {
         sr_secret_wipe(ret, sizeof(*ret));
     }

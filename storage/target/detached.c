@@ -106,16 +106,17 @@ static int collect_object(void *arg, const struct sr_target_object *object, stru
                                                                  : flush_objects(listing, err);
 }
 
+static void listing_close(struct listing *listing)
+{
+    sr_buf_close(&listing->objects);
+}
+
 static int list(struct worker *worker, struct job *job)
 {
-    struct listing listing = {.worker = worker};
-    int status =
-        worker->inner->kind->list(worker->inner, job->name, collect_object, &listing, &job->err);
-    if (status == SR_OK) {
-        status = flush_objects(&listing, &job->err);
-    }
-    sr_buf_close(&listing.objects);
-    return status;
+    SR_AUTO(listing_close) struct listing listing = {.worker = worker};
+    SR_TRY(
+        worker->inner->kind->list(worker->inner, job->name, collect_object, &listing, &job->err));
+    return flush_objects(&listing, &job->err);
 }
 
 static int put_begin(struct worker *worker, struct job *job)
@@ -315,31 +316,35 @@ static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct
     return worker->job.status;
 }
 
+static int submit_job(struct job *job, chunk_cb on_chunk, void *arg, struct detached *detached,
+                      struct worker *worker, struct sr_err *err)
+{
+    if (!detached->has_thread) {
+        detached->has_thread =
+            sr_thread_start(&detached->thread, "sr-target", run_worker, worker) == 0;
+        if (!detached->has_thread) {
+            return sr_err_set(err, SR_LIMIT, "failed to start the worker thread");
+        }
+    }
+    if (worker->state != IDLE) {
+        return sr_err_set(err, SR_TIMEOUT, "the file system is still not responding");
+    }
+    worker->job = *job;
+    worker->state = RUNNING;
+    pthread_cond_broadcast(&worker->changed);
+    int status = await(detached, on_chunk, arg, err);
+    *job = worker->abandoned ? *job : worker->job;
+    return status;
+}
+
 /* Runs @job on the worker and waits for its results. @on_chunk and @arg are for GET and LIST. */
 static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_chunk, void *arg,
                          struct sr_err *err)
 {
     struct detached *detached = detached_of(target);
     struct worker *worker = detached->worker;
-    int status = SR_OK;
     pthread_mutex_lock(&worker->mutex);
-    if (!detached->has_thread) {
-        detached->has_thread =
-            sr_thread_start(&detached->thread, "sr-target", run_worker, worker) == 0;
-        status = detached->has_thread
-                     ? SR_OK
-                     : sr_err_set(err, SR_LIMIT, "failed to start the worker thread");
-    }
-    if (status == SR_OK && worker->state != IDLE) {
-        status = sr_err_set(err, SR_TIMEOUT, "the file system is still not responding");
-    }
-    if (status == SR_OK) {
-        worker->job = *job;
-        worker->state = RUNNING;
-        pthread_cond_broadcast(&worker->changed);
-        status = await(detached, on_chunk, arg, err);
-        *job = worker->abandoned ? *job : worker->job;
-    }
+    int status = submit_job(job, on_chunk, arg, detached, worker, err);
     atomic_store(&target->moved_bytes, atomic_load(&worker->inner->moved_bytes));
     pthread_mutex_unlock(&worker->mutex);
     return status;

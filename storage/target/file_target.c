@@ -227,29 +227,21 @@ static int file_put_begin(struct sr_target *target, const char *name,
 {
     (void)options;
     uint64_t random = 0;
-    struct file_put *put = sr_zalloc(sizeof(*put));
+    SR_AUTO_PTR(sr_free) struct file_put *put = sr_zalloc(sizeof(*put));
     char incoming[64];
-    int status = is_directory(sr_file_target_of(target)->dir, err);
-    if (status == SR_OK && getrandom(&random, sizeof(random), 0) != sizeof(random)) {
-        status = sr_err_set(err, SR_CRYPTO, "failed to get random bytes");
+    SR_TRY(is_directory(sr_file_target_of(target)->dir, err));
+    if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {
+        return sr_err_set(err, SR_CRYPTO, "failed to get random bytes");
     }
     snprintf(incoming, sizeof(incoming), "%s%016llx", sr_file_incoming_of(name),
              (unsigned long long)random);
-    if (status == SR_OK) {
-        status = join_path(target, incoming, put->incoming, err);
-    }
-    if (status == SR_OK) {
-        put->fd = open(put->incoming, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (put->fd < 0) {
-            status = sr_file_fail(err, "create a file");
-        }
-    }
-    if (status != SR_OK) {
-        sr_free(put);
-        return status;
+    SR_TRY(join_path(target, incoming, put->incoming, err));
+    put->fd = open(put->incoming, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (put->fd < 0) {
+        SR_TRY(sr_file_fail(err, "create a file"));
     }
     sr_write_behind_begin(&put->behind, put->fd, 0, false);
-    *ret = &put->base;
+    *ret = &SR_TAKE(put)->base;
     return SR_OK;
 }
 
@@ -328,28 +320,24 @@ static void put_free(struct file_put *put)
     }
     sr_free(put);
 }
+SR_DEFINE_AUTO_PTR(put_free, struct file_put *);
 
 static int file_put_finish(struct sr_target_put *base, struct sr_target_object *ret,
                            struct sr_err *err)
 {
-    struct file_put *put = (struct file_put *)base;
+    SR_AUTO_PTR(put_free) struct file_put *put = (struct file_put *)base;
     struct stat info;
-    int status = check_canceled(base->target, err);
-    if (status == SR_OK) {
-        status = publish_file(put, err);
+    SR_TRY(check_canceled(base->target, err));
+    SR_TRY(publish_file(put, err));
+    if (fstat(put->fd, &info) != 0) {
+        SR_TRY(sr_file_fail(err, "stat the file"));
     }
-    if (status == SR_OK && fstat(put->fd, &info) != 0) {
-        status = sr_file_fail(err, "stat the file");
+    if ((uint64_t)info.st_size != base->size) {
+        return sr_err_set(err, SR_CORRUPT, "size mismatch: %lld of %llu bytes stored",
+                          (long long)info.st_size, (unsigned long long)base->size);
     }
-    if (status == SR_OK && (uint64_t)info.st_size != base->size) {
-        status = sr_err_set(err, SR_CORRUPT, "size mismatch: %lld of %llu bytes stored",
-                            (long long)info.st_size, (unsigned long long)base->size);
-    }
-    if (status == SR_OK) {
-        describe(base->name, &info, ret);
-    }
-    put_free(put);
-    return status;
+    describe(base->name, &info, ret);
+    return SR_OK;
 }
 
 static void file_put_abort(struct sr_target_put *base)
@@ -408,22 +396,14 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
     struct sr_file_location location;
     struct stat info;
     SR_TRY(open_parent(target, name, false, &location, err));
+    SR_AUTO(sr_fd_close)
     int fd = openat(location.dir_fd, location.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
     close(location.dir_fd);
-    int status = SR_OK;
     if (fd < 0 || fstat(fd, &info) != 0) {
-        status = sr_file_fail(err, "open");
+        SR_TRY(sr_file_fail(err, "open"));
     }
-    if (status == SR_OK) {
-        status = check_range(&info, offset, &size, err);
-    }
-    if (status == SR_OK) {
-        status = read_range(target, fd, offset, size, on_data, arg, err);
-    }
-    if (fd >= 0) {
-        close(fd);
-    }
-    return status;
+    SR_TRY(check_range(&info, offset, &size, err));
+    return read_range(target, fd, offset, size, on_data, arg, err);
 }
 
 /* ---- Listing ---- */
@@ -544,27 +524,20 @@ static int file_head(struct sr_target *target, const char *name, struct sr_targe
 static int file_list(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                      void *arg, struct sr_err *err)
 {
-    struct sr_file_names names = {0};
-    int status = is_directory(sr_file_target_of(target)->dir, err);
-    if (status == SR_OK) {
-        status = walk(sr_file_target_of(target)->dir, prefix, &names, err);
-    }
-    for (size_t i = 0; i < names.count && status == SR_OK; i++) {
+    SR_AUTO(names_close) struct sr_file_names names = {0};
+    SR_TRY(is_directory(sr_file_target_of(target)->dir, err));
+    SR_TRY(walk(sr_file_target_of(target)->dir, prefix, &names, err));
+    for (size_t i = 0; i < names.count; i++) {
         struct sr_target_object object;
-        status = check_canceled(target, err);
-        if (status == SR_OK) {
-            status = file_head(target, names.names[i], &object, err);
-            if (status == SR_NOT_FOUND) { /* removed meanwhile, or never a file */
-                status = SR_OK;
-                continue;
-            }
+        SR_TRY(check_canceled(target, err));
+        int found = file_head(target, names.names[i], &object, err);
+        if (found == SR_NOT_FOUND) { /* removed meanwhile, or never a file */
+            continue;
         }
-        if (status == SR_OK) {
-            status = each(arg, &object, err);
-        }
+        SR_TRY(found);
+        SR_TRY(each(arg, &object, err));
     }
-    names_close(&names);
-    return status;
+    return SR_OK;
 }
 
 static int file_remove(struct sr_target *target, const char *name, struct sr_err *err)

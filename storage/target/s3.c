@@ -261,31 +261,30 @@ static int on_lock(void *arg, const char *parent, const char *name, const char *
 static int query_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call, void *arg,
                         struct sr_err *err)
 {
+    SR_AUTO(sr_s3_request_close)
     struct sr_s3_request request = {.method = SR_HTTP_GET,
                                     .address = sr_s3_address(s3, NULL, query)};
-    int status = sr_s3_request_run(s3, &request, err);
-    if (status == SR_OK) {
-        status = sr_s3_xml_read(sr_s3_response_body(&request), call, arg, err);
+    SR_TRY(sr_s3_request_run(s3, &request, err));
+    return sr_s3_xml_read(sr_s3_response_body(&request), call, arg, err);
+}
+
+static int query_location(struct sr_s3 *s3, struct location *location, struct sr_err *err)
+{
+    if (!location->is_reported) {
+        SR_TRY(query_bucket(s3, "location=", on_location, location, err));
     }
-    sr_s3_request_close(&request);
-    return status;
+    if (!location->is_reported) {
+        return sr_err_set(err, SR_REJECTED, "the response has no location");
+    }
+    return SR_OK;
 }
 
 static int check_location(struct sr_s3 *s3, const char *header, struct sr_err *err)
 {
     struct location location = {.is_reported = header[0] != 0};
-    int status = SR_OK;
     snprintf(location.region, sizeof(location.region), "%s", header);
-    if (!location.is_reported) {
-        status = query_bucket(s3, "location=", on_location, &location, err);
-    }
-    if (status == SR_OK && !location.is_reported) {
-        status = sr_err_set(err, SR_REJECTED, "the response has no location");
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "residency: failed to determine the bucket's region");
-        return status;
-    }
+    SR_TRY_PREFIX(query_location(s3, &location, err), err,
+                  "residency: failed to determine the bucket's region");
     if (location.region[0] != 0 && strcmp(location.region, s3->region) != 0) {
         return sr_err_set(err, SR_REJECTED, "the bucket is in region %s, and not in %s",
                           location.region, s3->region);
@@ -359,37 +358,34 @@ static const struct sr_target_kind s3_kind = {
     .clean = sr_s3_clean,
 };
 
+static int configure(const struct sr_target_config *config, struct sr_s3 *s3, struct sr_err *err)
+{
+    bool plain = false;
+    SR_TRY(check_texts(config, err));
+    SR_TRY(check_numbers(config, err));
+    copy_settings(s3, config);
+    s3->credentials = sr_secret_alloc(sizeof(*s3->credentials));
+    SR_TRY(parse_url(s3, config->url, err));
+    SR_TRY(parse_endpoint(s3, config->endpoint, &plain, err));
+    const struct sr_http_options options = {
+        .region = s3->region,
+        .ca_file = s3->ca_file,
+        .proxy = s3->proxy,
+        .plain = plain,
+        .connect_timeout_ms =
+            config->connect_timeout_ms == 0 ? CONNECT_TIMEOUT_MS : config->connect_timeout_ms,
+        .stall_timeout_ms =
+            config->stall_timeout_ms == 0 ? STALL_TIMEOUT_MS : config->stall_timeout_ms,
+        .canceled = &s3->base.canceled};
+    return sr_http_new(&options, &s3->http, err);
+}
+
 int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **ret,
                       struct sr_err *err)
 {
-    bool plain = false;
     struct sr_s3 *s3 = sr_zalloc(sizeof(*s3));
     s3->base.kind = &s3_kind;
-    int status = check_texts(config, err);
-    if (status == SR_OK) {
-        status = check_numbers(config, err);
-    }
-    if (status == SR_OK) {
-        copy_settings(s3, config);
-        s3->credentials = sr_secret_alloc(sizeof(*s3->credentials));
-        status = parse_url(s3, config->url, err);
-    }
-    if (status == SR_OK) {
-        status = parse_endpoint(s3, config->endpoint, &plain, err);
-    }
-    if (status == SR_OK) {
-        const struct sr_http_options options = {
-            .region = s3->region,
-            .ca_file = s3->ca_file,
-            .proxy = s3->proxy,
-            .plain = plain,
-            .connect_timeout_ms =
-                config->connect_timeout_ms == 0 ? CONNECT_TIMEOUT_MS : config->connect_timeout_ms,
-            .stall_timeout_ms =
-                config->stall_timeout_ms == 0 ? STALL_TIMEOUT_MS : config->stall_timeout_ms,
-            .canceled = &s3->base.canceled};
-        status = sr_http_new(&options, &s3->http, err);
-    }
+    int status = configure(config, s3, err);
     if (status != SR_OK) {
         s3_close(&s3->base);
         return status;

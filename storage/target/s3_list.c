@@ -129,6 +129,7 @@ static void add_parameter(struct sr_buf *query, const char *name, const char *va
 static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, struct sr_err *err)
 {
     sr_buf_append_u8(query, 0);
+    SR_AUTO(sr_s3_request_close)
     struct sr_s3_request request = {.method = SR_HTTP_GET,
                                     .address = sr_s3_address(s3, NULL, (const char *)query->data)};
     sr_buf_close(query);
@@ -139,14 +140,12 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
         sr_s3_xml_error(sr_s3_response_body(&request), &error);
         page->is_no_such_upload = strcmp(error.code, "NoSuchUpload") == 0;
     }
-    if (status == SR_OK) {
-        status = sr_s3_xml_read(sr_s3_response_body(&request), on_element, page, err);
+    SR_TRY(status);
+    SR_TRY(sr_s3_xml_read(sr_s3_response_body(&request), on_element, page, err));
+    if (page->truncated && page->next_key[0] == 0) {
+        return sr_err_set(err, SR_FORMAT, "a truncated list has no continuation token");
     }
-    if (status == SR_OK && page->truncated && page->next_key[0] == 0) {
-        status = sr_err_set(err, SR_FORMAT, "a truncated list has no continuation token");
-    }
-    sr_s3_request_close(&request);
-    return status;
+    return SR_OK;
 }
 
 /* ---- Pagination ---- */

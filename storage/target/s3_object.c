@@ -126,25 +126,23 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
 static int head(struct sr_s3 *s3, const char *name, struct sr_target_object *ret, char *ret_version,
                 struct sr_err *err)
 {
+    SR_AUTO(sr_s3_request_close)
     struct sr_s3_request request = {.method = SR_HTTP_HEAD, .address = sr_s3_address(s3, name, "")};
-    int status = sr_s3_request_run(s3, &request, err);
+    SR_TRY(sr_s3_request_run(s3, &request, err));
     const struct sr_http_response *response = &request.exchange.response;
-    if (status == SR_OK && !response->has_length) {
-        status = sr_err_set(err, SR_FORMAT, "the response has no Content-Length");
+    if (!response->has_length) {
+        return sr_err_set(err, SR_FORMAT, "the response has no Content-Length");
     }
-    if (status == SR_OK) {
-        memset(ret, 0, sizeof(*ret));
-        snprintf(ret->name, sizeof(ret->name), "%s", name);
-        ret->size = response->length;
-        ret->modified_ms = response->modified_ms;
-        ret->retain_until_ms = response->object_lock_held ? UINT64_MAX : response->retain_until_ms;
-        if (ret_version != NULL) {
-            snprintf(ret_version, SR_HTTP_VALUE_MAX, "%s",
-                     strcmp(response->version, "null") == 0 ? "" : response->version);
-        }
+    memset(ret, 0, sizeof(*ret));
+    snprintf(ret->name, sizeof(ret->name), "%s", name);
+    ret->size = response->length;
+    ret->modified_ms = response->modified_ms;
+    ret->retain_until_ms = response->object_lock_held ? UINT64_MAX : response->retain_until_ms;
+    if (ret_version != NULL) {
+        snprintf(ret_version, SR_HTTP_VALUE_MAX, "%s",
+                 strcmp(response->version, "null") == 0 ? "" : response->version);
     }
-    sr_s3_request_close(&request);
-    return status;
+    return SR_OK;
 }
 
 int sr_s3_head(struct sr_target *target, const char *name, struct sr_target_object *ret,

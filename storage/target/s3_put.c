@@ -327,23 +327,20 @@ static int on_initiated(void *arg, const char *parent, const char *name, const c
 
 static int begin_upload(struct sr_s3_put *put, struct sr_err *err)
 {
+    SR_AUTO(sr_s3_request_close)
     struct sr_s3_request request = {.method = SR_HTTP_POST,
                                     .address = sr_s3_address(put->s3, put->base.name, "uploads="),
                                     .body = "",
                                     .prepare = add_attributes,
                                     .arg = put};
-    int status = run_create_request(put, &request, err);
-    if (status == SR_OK) {
-        status = sr_s3_xml_read(sr_s3_response_body(&request), on_initiated, put, err);
+    SR_TRY_PREFIX(run_create_request(put, &request, err), err, "start a multipart upload");
+    SR_TRY_PREFIX(sr_s3_xml_read(sr_s3_response_body(&request), on_initiated, put, err), err,
+                  "start a multipart upload");
+    if (put->upload[0] == 0) {
+        return sr_err_set(err, SR_FORMAT,
+                          "start a multipart upload: the response has no upload ID");
     }
-    if (status == SR_OK && put->upload[0] == 0) {
-        status = sr_err_set(err, SR_FORMAT, "the response has no upload ID");
-    }
-    sr_s3_request_close(&request);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "start a multipart upload");
-    }
-    return status;
+    return SR_OK;
 }
 
 static void append_text(struct sr_buf *out, const char *text)
@@ -530,18 +527,17 @@ static int verify_lock(struct sr_s3_put *put, uint64_t until_ms, struct sr_targe
 static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, struct sr_err *err)
 {
     uint64_t until_ms = put->base.options.retain_until_ms / 1000 * 1000;
-    int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
-    if (status == SR_OK && ret->size != put->base.size) {
-        status = sr_err_set(err, SR_CORRUPT, "size mismatch: %llu of %llu bytes stored",
-                            (unsigned long long)ret->size, (unsigned long long)put->base.size);
+    SR_TRY_PREFIX(sr_s3_head(&put->s3->base, put->base.name, ret, err), err, "verify the upload");
+    if (ret->size != put->base.size) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "verify the upload: size mismatch: %llu of %llu bytes stored",
+                          (unsigned long long)ret->size, (unsigned long long)put->base.size);
     }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "verify the upload");
-    } else if (ret->retain_until_ms < until_ms) {
+    if (ret->retain_until_ms < until_ms) {
         SR_TRY(lock_afterwards(put, err));
         SR_TRY(verify_lock(put, until_ms, ret, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Removes an object that failed verification. Keeps it after a network error, because it may be

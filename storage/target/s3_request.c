@@ -300,11 +300,13 @@ static void attempt(struct sr_s3_request *request)
         return;
     }
     int status = ensure_credentials(s3, &request->err);
-    if (status == SR_OK && !request->has_digest && !digest_body(request)) {
-        status = sr_err_set(&request->err, SR_CRYPTO, "failed to hash the request body");
-    }
     if (status != SR_OK) {
         end_request(request, status);
+        return;
+    }
+    if (!request->has_digest && !digest_body(request)) {
+        end_request(request,
+                    sr_err_set(&request->err, SR_CRYPTO, "failed to hash the request body"));
         return;
     }
     make_headers(request);

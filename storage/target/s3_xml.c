@@ -86,39 +86,36 @@ static void on_doctype(void *arg, const XML_Char *name, const XML_Char *system,
     stop(state, sr_err_set(state->err, SR_FORMAT, "the XML response has a document type"));
 }
 
+SR_DEFINE_AUTO_PTR(XML_ParserFree, XML_Parser);
+
 int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, struct sr_err *err)
 {
-    struct state *state = sr_zalloc(sizeof(*state));
+    SR_AUTO_PTR(sr_free) struct state *state = sr_zalloc(sizeof(*state));
     while (document.size > 0 && strchr(" \t\r\n", document.data[0]) != NULL &&
            document.data[0] != 0) { /* keepalive whitespace from S3 */
         document.data++;
         document.size--;
     }
-    state->parser = XML_ParserCreate(NULL);
+    SR_AUTO_PTR(XML_ParserFree) XML_Parser parser = XML_ParserCreate(NULL);
+    state->parser = parser;
     state->call = call;
     state->arg = arg;
     state->err = err;
-    int status = SR_OK;
     if (state->parser == NULL || document.size > INT32_MAX) {
-        status = sr_err_set(err, SR_LIMIT, "out of memory for parsing the response");
-    } else {
-        XML_SetUserData(state->parser, state);
-        XML_SetElementHandler(state->parser, on_start, on_end);
-        XML_SetCharacterDataHandler(state->parser, on_text);
-        XML_SetStartDoctypeDeclHandler(state->parser, on_doctype);
-        enum XML_Status good =
-            XML_Parse(state->parser, (const char *)document.data, (int)document.size, 1);
-        status = state->status;
-        if (status == SR_OK && good != XML_STATUS_OK) {
-            status = sr_err_set(err, SR_FORMAT, "the response is not XML: %s",
-                                XML_ErrorString(XML_GetErrorCode(state->parser)));
-        }
+        return sr_err_set(err, SR_LIMIT, "out of memory for parsing the response");
     }
-    if (state->parser != NULL) {
-        XML_ParserFree(state->parser);
+    XML_SetUserData(state->parser, state);
+    XML_SetElementHandler(state->parser, on_start, on_end);
+    XML_SetCharacterDataHandler(state->parser, on_text);
+    XML_SetStartDoctypeDeclHandler(state->parser, on_doctype);
+    enum XML_Status good =
+        XML_Parse(state->parser, (const char *)document.data, (int)document.size, 1);
+    SR_TRY(state->status);
+    if (good != XML_STATUS_OK) {
+        return sr_err_set(err, SR_FORMAT, "the response is not XML: %s",
+                          XML_ErrorString(XML_GetErrorCode(state->parser)));
     }
-    sr_free(state);
-    return status;
+    return SR_OK;
 }
 
 static void copy_word(char *out, size_t size, const char *text)

@@ -101,13 +101,8 @@ int sr_target_open(const struct sr_target_config *config, struct sr_target **ret
         return sr_err_set(err, SR_INVALID, "the url of a target is too long");
     }
     struct sr_target *target = NULL;
-    int status = check_residency(config, err);
-    if (status == SR_OK) {
-        status = open_by_scheme(config, &target, err);
-    }
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "%.*s", (int)size, config->url);
-    }
+    SR_TRY_PREFIX(check_residency(config, err), err, "%.*s", (int)size, config->url);
+    SR_TRY_PREFIX(open_by_scheme(config, &target, err), err, "%.*s", (int)size, config->url);
     snprintf(target->title, sizeof(target->title), "%.*s", (int)size, config->url);
     target->can_lock = config->object_lock_mode != SR_TARGET_LOCK_NONE;
     *ret = target;
@@ -187,6 +182,27 @@ static int withdraw(struct sr_target *target, const char *name, struct sr_err *e
 
 /* ---- Put ---- */
 
+static int begin_put(struct sr_target *target, const char *name,
+                     const struct sr_target_put_options *options, struct sr_target_put **ret,
+                     struct sr_err *err)
+{
+    SR_TRY(check_name(name, err));
+    if (options->retain_until_ms != 0 && !target->can_lock) {
+        return sr_err_set(err, SR_INVALID,
+                          "object lock was requested, but no lock mode is configured");
+    }
+    SR_TRY(check_guard(target, name, err));
+    if (!options->replace) {
+        struct sr_target_object existing;
+        int found = target->kind->head(target, name, &existing, err);
+        if (found != SR_NOT_FOUND) {
+            SR_TRY(found);
+            return sr_err_set(err, SR_EXISTS, "the object already exists");
+        }
+    }
+    return target->kind->put_begin(target, name, options, ret, err);
+}
+
 int sr_target_put_begin(struct sr_target *target, const char *name,
                         const struct sr_target_put_options *options, struct sr_target_put **ret,
                         struct sr_err *err)
@@ -194,26 +210,8 @@ int sr_target_put_begin(struct sr_target *target, const char *name,
     static const struct sr_target_put_options none;
     options = options == NULL ? &none : options;
     sr_check(!target->putting);
-    int status = check_name(name, err);
-    if (status == SR_OK && options->retain_until_ms != 0 && !target->can_lock) {
-        status = sr_err_set(err, SR_INVALID,
-                            "object lock was requested, but no lock mode is configured");
-    }
-    status = status == SR_OK ? check_guard(target, name, err) : status;
-    if (status == SR_OK && !options->replace) {
-        struct sr_target_object existing;
-        status = target->kind->head(target, name, &existing, err);
-        status = status == SR_NOT_FOUND ? SR_OK
-                 : status == SR_OK      ? sr_err_set(err, SR_EXISTS, "the object already exists")
-                                        : status;
-    }
-    if (status == SR_OK) {
-        status = target->kind->put_begin(target, name, options, ret, err);
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: put %s", target->title, name);
-        return status;
-    }
+    SR_TRY_PREFIX(begin_put(target, name, options, ret, err), err, "%s: put %s", target->title,
+                  name);
     struct sr_target_put *put = *ret;
     put->target = target;
     snprintf(put->name, sizeof(put->name), "%s", name);
@@ -287,14 +285,10 @@ int sr_target_put_bytes(struct sr_target *target, const char *name, const void *
 int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                   sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
-    int status = check_name(name, err);
-    if (status == SR_OK) {
-        status = target->kind->get(target, name, offset, size, on_data, arg, err);
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: get %s", target->title, name);
-    }
-    return status;
+    SR_TRY_PREFIX(check_name(name, err), err, "%s: get %s", target->title, name);
+    SR_TRY_PREFIX(target->kind->get(target, name, offset, size, on_data, arg, err), err,
+                  "%s: get %s", target->title, name);
+    return SR_OK;
 }
 
 struct download {
@@ -331,14 +325,9 @@ int sr_target_head(struct sr_target *target, const char *name, struct sr_target_
                    struct sr_err *err)
 {
     struct sr_target_object object = {0};
-    int status = check_name(name, err);
-    if (status == SR_OK) {
-        status = target->kind->head(target, name, &object, err);
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: head %s", target->title, name);
-        return status;
-    }
+    SR_TRY_PREFIX(check_name(name, err), err, "%s: head %s", target->title, name);
+    SR_TRY_PREFIX(target->kind->head(target, name, &object, err), err, "%s: head %s", target->title,
+                  name);
     *ret = object;
     return SR_OK;
 }
@@ -346,24 +335,18 @@ int sr_target_head(struct sr_target *target, const char *name, struct sr_target_
 int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                    struct sr_err *err)
 {
-    int status = target->kind->list(target, prefix, each, arg, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: list %s", target->title, prefix);
-    }
-    return status;
+    SR_TRY_PREFIX(target->kind->list(target, prefix, each, arg, err), err, "%s: list %s",
+                  target->title, prefix);
+    return SR_OK;
 }
 
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
-    int status = check_name(name, err);
-    status = status == SR_OK ? check_guard(target, name, err) : status;
-    if (status == SR_OK) {
-        status = target->kind->remove(target, name, err);
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: remove %s", target->title, name);
-    }
-    return status;
+    SR_TRY_PREFIX(check_name(name, err), err, "%s: remove %s", target->title, name);
+    SR_TRY_PREFIX(check_guard(target, name, err), err, "%s: remove %s", target->title, name);
+    SR_TRY_PREFIX(target->kind->remove(target, name, err), err, "%s: remove %s", target->title,
+                  name);
+    return SR_OK;
 }
 
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
@@ -383,15 +366,10 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
     uint64_t now_ms = sr_clock_wall_ms();
     uint64_t count = 0;
     uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
-    int status = check_guard(target, prefix, err);
-    if (status == SR_OK) {
-        status =
-            target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err);
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: clean", target->title);
-        return status;
-    }
+    SR_TRY_PREFIX(check_guard(target, prefix, err), err, "%s: clean", target->title);
+    SR_TRY_PREFIX(
+        target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err), err,
+        "%s: clean", target->title);
     if (ret_count != NULL) {
         *ret_count = count;
     }
@@ -415,14 +393,15 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
     uint8_t *data = NULL;
     size_t size = 0;
     int status = sr_target_get_bytes(target, name, 4096, &data, &size, err);
-    if (status == SR_OK && (size != sizeof(content) || memcmp(data, content, size) != 0)) {
-        status = sr_err_set(err, SR_CORRUPT, "%s: %s was read back with different content",
-                            target->title, name);
-    }
+    bool matches = status == SR_OK && size == sizeof(content) && memcmp(data, content, size) == 0;
     sr_free(data);
     struct sr_err cause = {0};
     int removed = sr_target_remove(target, name, &cause);
     SR_TRY(status);
+    if (!matches) {
+        return sr_err_set(err, SR_CORRUPT, "%s: %s was read back with different content",
+                          target->title, name);
+    }
     if (removed != SR_OK && removed != SR_REJECTED) {
         return sr_err_set(err, removed, "%s", cause.text);
     }
@@ -431,11 +410,10 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
 
 int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)
 {
-    int status = target->kind->probe(target, err);
-    status = status == SR_OK && writing ? check_guard(target, "", err) : status;
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s", target->title);
-        return status;
+    SR_TRY_PREFIX(target->kind->probe(target, err), err, "%s", target->title);
+    if (!writing) {
+        return SR_OK;
     }
-    return writing ? probe_by_writing(target, err) : SR_OK;
+    SR_TRY_PREFIX(check_guard(target, "", err), err, "%s", target->title);
+    return probe_by_writing(target, err);
 }

@@ -118,28 +118,24 @@ static int check_stopping(const struct sr_fetch *fetch, struct sr_err *err)
 /* Keeps the leading complete groups that match, and truncates the rest. */
 static int keep_groups(struct download *download, struct sr_err *err)
 {
-    uint8_t *chunk = sr_alloc(CHUNK_BYTES);
+    SR_AUTO_PTR(sr_free) uint8_t *chunk = sr_alloc(CHUNK_BYTES);
     bool matches = true;
-    int status = SR_OK;
     begin_group(download);
-    while (status == SR_OK && matches && download->offset < download->size) {
+    while (matches && download->offset < download->size) {
         size_t group = group_at(download->offset);
         uint64_t end = group_end(download, group);
         uint64_t at = download->offset;
-        status = check_stopping(download->fetch, err);
-        if (status == SR_OK) {
-            status = read_group(download, end, chunk, &at, err);
-        }
-        matches = status == SR_OK && at == end && group_matches(download, group);
+        SR_TRY(check_stopping(download->fetch, err));
+        SR_TRY(read_group(download, end, chunk, &at, err));
+        matches = at == end && group_matches(download, group);
         download->offset = matches ? end : download->offset;
     }
-    sr_free(chunk);
-    if (status == SR_OK && ftruncate(download->fd, (off_t)download->offset) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "truncate the partial download");
+    if (ftruncate(download->fd, (off_t)download->offset) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "truncate the partial download");
     }
     begin_group(download);
     download->fetch->kept_bytes += download->offset;
-    return status;
+    return SR_OK;
 }
 
 /* ---- Downloading ---- */

@@ -65,20 +65,12 @@ static int read_users(const struct sr_manifest *manifest, struct sr_reader group
 {
     struct sr_archive_source source = {.get = get, .arg = &group};
     struct sr_archive_keys keys = sr_archive_keys_of(keyring);
-    struct sr_archive_reader *reader = NULL;
+    SR_AUTO_PTR(sr_archive_reader_close) struct sr_archive_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_archive_reader_open(&source, &keys, &reader, err);
-    if (status == SR_OK) {
-        status = sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err);
-    }
-    if (status == SR_OK) {
-        status = sr_archive_reader_next(reader, &chunk, err);
-    }
-    if (status == SR_OK) {
-        status = copy_users(sr_archive_reader_header(reader)->kind, chunk.data, out, err);
-    }
-    sr_archive_reader_close(reader);
-    return status;
+    SR_TRY(sr_archive_reader_open(&source, &keys, &reader, err));
+    SR_TRY(sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err));
+    SR_TRY(sr_archive_reader_next(reader, &chunk, err));
+    return copy_users(sr_archive_reader_header(reader)->kind, chunk.data, out, err);
 }
 
 int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
@@ -89,15 +81,12 @@ int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
     if (newest->body->index <= sr_plan_last(plan)->body->index && !sr_plan_stops_within(plan)) {
         return SR_OK;
     }
-    struct sr_buf group = {0};
-    int status = fetch_first_group(target, newest->body, &group, err);
-    if (status == SR_OK) {
-        status = read_users(newest, sr_reader_of(group.data, group.size), keys, out, err);
-    }
-    sr_buf_close(&group);
-    return status == SR_OK
-               ? SR_OK
-               : sr_err_prefix(err, "read the newest users from %s", newest->body->object);
+    SR_AUTO(sr_buf_close) struct sr_buf group = {0};
+    SR_TRY_PREFIX(fetch_first_group(target, newest->body, &group, err), err,
+                  "read the newest users from %s", newest->body->object);
+    SR_TRY_PREFIX(read_users(newest, sr_reader_of(group.data, group.size), keys, out, err), err,
+                  "read the newest users from %s", newest->body->object);
+    return SR_OK;
 }
 
 void sr_newest_users_close(struct sr_newest_users *newest)

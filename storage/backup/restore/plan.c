@@ -200,30 +200,23 @@ static struct sr_plan_gap walk(struct sr_planner *planner)
 
 /* ---- The plan ---- */
 
+static int choose_steps(struct sr_planner *planner, struct sr_err *err)
+{
+    struct sr_plan_gap gap = {0};
+    SR_TRY(sr_plan_list(planner, err));
+    SR_TRY(open_full(planner, err));
+    SR_TRY(sr_plan_choose_base(planner, err));
+    SR_TRY(open_incrementals(planner, err));
+    SR_TRY(check_incrementals(planner, err));
+    gap = walk(planner);
+    SR_TRY(sr_plan_find_newest(planner, err));
+    return sr_plan_check(planner, gap, err);
+}
+
 static int build_plan(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
-    struct sr_plan_gap gap = {0};
-    int status = sr_plan_list(planner, err);
-    if (status == SR_OK) {
-        status = open_full(planner, err);
-    }
-    if (status == SR_OK) {
-        status = sr_plan_choose_base(planner, err);
-    }
-    if (status == SR_OK) {
-        status = open_incrementals(planner, err);
-    }
-    if (status == SR_OK) {
-        status = check_incrementals(planner, err);
-    }
-    if (status == SR_OK) {
-        gap = walk(planner);
-        status = sr_plan_find_newest(planner, err);
-    }
-    if (status == SR_OK) {
-        status = sr_plan_check(planner, gap, err);
-    }
+    int status = choose_steps(planner, err);
     for (size_t i = 0; i < plan->step_count; i++) {
         plan->bytes += plan->steps[i]->body->size;
     }

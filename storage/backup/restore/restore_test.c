@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/secret.h"
 #include "base/tree.h"
 #include "storage/backup/restore/stage.h"
 #include "storage/encryption/aead.h"
@@ -84,35 +85,29 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 static int make_keyring(struct test_run *test_run, struct sr_err *err)
 {
     uint8_t master_key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(master_key);
     sr_random_bytes(master_key, sizeof(master_key));
     sr_random_bytes(&test_run->cluster_id, sizeof(test_run->cluster_id));
     sr_random_bytes(&test_run->member_id, sizeof(test_run->member_id));
     test_run->cluster_id |= 1;
     test_run->member_id |= 1;
-    int status = sr_keyring_create(test_run->keyring_path, master_key, test_run->cluster_id,
-                                   test_run->member_id, err);
-    if (status == SR_OK) {
-        status = sr_keyring_open(test_run->keyring_path, master_key, test_run->cluster_id,
-                                 test_run->member_id, &test_run->keyring, err);
-    }
-    explicit_bzero(master_key, sizeof(master_key));
-    return status;
+    SR_TRY(sr_keyring_create(test_run->keyring_path, master_key, test_run->cluster_id,
+                             test_run->member_id, err));
+    return sr_keyring_open(test_run->keyring_path, master_key, test_run->cluster_id,
+                           test_run->member_id, &test_run->keyring, err);
 }
 
 /* Make the directories and the keyring of @test_run. */
 static int make_workdir(struct test_run *test_run, struct sr_err *err)
 {
     const char *work = test_run->options->work;
-    int status = SR_OK;
-    if ((status = join_path(test_run->fetched, work, "fetched", err)) != SR_OK ||
-        (status = join_path(test_run->state, work, "state", err)) != SR_OK ||
-        (status = join_path(test_run->keyring_path, work, "keyring", err)) != SR_OK ||
-        (status = sr_tree_remove_slowly(work, test_run->options->stop, err)) != SR_OK ||
-        (status = make_dir(work, err)) != SR_OK ||
-        (status = make_dir(test_run->fetched, err)) != SR_OK ||
-        (status = make_dir(test_run->state, err)) != SR_OK) {
-        return status;
-    }
+    SR_TRY(join_path(test_run->fetched, work, "fetched", err));
+    SR_TRY(join_path(test_run->state, work, "state", err));
+    SR_TRY(join_path(test_run->keyring_path, work, "keyring", err));
+    SR_TRY(sr_tree_remove_slowly(work, test_run->options->stop, err));
+    SR_TRY(make_dir(work, err));
+    SR_TRY(make_dir(test_run->fetched, err));
+    SR_TRY(make_dir(test_run->state, err));
     return make_keyring(test_run, err);
 }
 

@@ -53,20 +53,12 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
                        struct sr_err *err)
 {
     struct sr_archive_source source = {.get = get, .arg = staging};
-    struct sr_archive_reader *reader = NULL;
-    int status = sr_archive_reader_open(&source, &staging->keys, &reader, err);
-    if (status == SR_OK) {
-        status = sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err);
-    }
-    if (status == SR_OK) {
-        status = sr_staged_put_all(staging->staged, reader, err);
-    }
-    if (status == SR_OK) {
-        sr_archive_reader_info(reader, &staging->info);
-        status = sr_manifest_check_info(manifest, &staging->info, err);
-    }
-    sr_archive_reader_close(reader);
-    return status;
+    SR_AUTO_PTR(sr_archive_reader_close) struct sr_archive_reader *reader = NULL;
+    SR_TRY(sr_archive_reader_open(&source, &staging->keys, &reader, err));
+    SR_TRY(sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err));
+    SR_TRY(sr_staged_put_all(staging->staged, reader, err));
+    sr_archive_reader_info(reader, &staging->info);
+    return sr_manifest_check_info(manifest, &staging->info, err);
 }
 
 static int put_step(struct staging *staging, struct sr_err *err)
@@ -143,19 +135,14 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     stage->staged.until_revision = stage->plan->until_revision;
     stage->staged.until_ms = stage->plan->until_ms;
     stage->staged.stopping = stage->stopping;
-    struct sr_buf keys = {0};
-    int status = sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target,
-                                     *stage->keys, &keys, err);
+    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
+    SR_TRY(sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target, *stage->keys,
+                               &keys, err));
     stage->staged.subject_keys = (struct sr_bytes){keys.data, keys.size};
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
-    if (status == SR_OK) {
-        status = sr_staged_open(&stage->staged, &staging.staged, err);
-    }
-    if (status == SR_OK) {
-        status = stage_archives(&staging, &result, err);
-    }
+    SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));
+    int status = stage_archives(&staging, &result, err);
     sr_staged_close(staging.staged);
-    sr_buf_wipe(&keys);
     SR_TRY(status);
     *ret = result;
     return SR_OK;

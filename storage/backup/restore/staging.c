@@ -271,17 +271,14 @@ int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_sour
                           const struct sr_archive_keys *keys, struct sr_archive_info *ret,
                           struct sr_err *err)
 {
-    struct sr_archive_reader *reader = NULL;
-    int status = sr_archive_reader_open(source, keys, &reader, err);
+    SR_AUTO_PTR(sr_archive_reader_close) struct sr_archive_reader *reader = NULL;
+    SR_TRY(sr_archive_reader_open(source, keys, &reader, err));
 
-    if (status == SR_OK) {
-        status = sr_staged_put_all(staged, reader, err);
-    }
-    if (status == SR_OK && ret != NULL) {
+    SR_TRY(sr_staged_put_all(staged, reader, err));
+    if (ret != NULL) {
         sr_archive_reader_info(reader, ret);
     }
-    sr_archive_reader_close(reader);
-    return status;
+    return SR_OK;
 }
 
 /* ---- Finish ---- */
@@ -367,23 +364,21 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
 static int check_leases(struct sr_store *store, struct sr_err *err)
 {
     size_t count = 0;
-    int64_t *ids = sr_leases_list(store, 0, &count);
-    struct sr_view *view = NULL;
-    int status = sr_view_open(store, &view, err);
+    SR_AUTO_PTR(sr_free) int64_t *ids = sr_leases_list(store, 0, &count);
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
 
-    for (size_t i = 0; status == SR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct sr_lease_summary *lease = NULL;
-        status = sr_lease_summarize(view, ids[i], &lease, err);
-        if (status == SR_OK && lease->weight > SR_LEASE_WEIGHT_MAX) {
-            status = sr_err_set(
+        SR_TRY(sr_lease_summarize(view, ids[i], &lease, err));
+        if (lease->weight > SR_LEASE_WEIGHT_MAX) {
+            return sr_err_set(
                 err, SR_LIMIT,
                 "lease %llx has too many keys: move some to other leases, and take a new snapshot",
                 (unsigned long long)ids[i]);
         }
     }
-    sr_view_close(view);
-    sr_free(ids);
-    return status;
+    return SR_OK;
 }
 
 static int finish_state(struct sr_staged *staged, struct sr_err *err)
@@ -414,30 +409,29 @@ static void fill_result(const struct sr_staged *staged, struct sr_staged_result 
     memcpy(ret->state_hash, state->hash, sizeof(ret->state_hash));
 }
 
+static int complete_state(struct sr_staged *staged, struct sr_err *err)
+{
+    SR_TRY(narrow_users(staged, err));
+    return finish_state(staged, err);
+}
+
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)
 {
-    int status;
-
     if (staged->phase == SR_STAGED_FAILED || staged->writer->store == NULL) {
         return sr_err_set(err, SR_CLOSED, "stage an archive: an earlier step failed");
     }
     if (staged->phase != SR_STAGED_READY) {
         return sr_err_set(err, SR_AGAIN, "stage an archive: it is incomplete");
     }
-    status = narrow_users(staged, err);
-    status = status == SR_OK ? finish_state(staged, err) : status;
-    if (status == SR_NO_SPACE) {
-        return sr_err_prefix(err, "stage an archive");
+    int status = complete_state(staged, err);
+    if (status != SR_NO_SPACE) {
+        staged->phase = SR_STAGED_FAILED; /* no further call is valid */
     }
-    if (status == SR_OK && staged->options.limits_leases) {
-        status = check_leases(staged->writer->store, err);
+    SR_TRY_PREFIX(status, err, "stage an archive");
+    if (staged->options.limits_leases) {
+        SR_TRY_PREFIX(check_leases(staged->writer->store, err), err, "stage an archive");
     }
-    if (status == SR_OK) {
-        status = sr_staged_import_subjects(staged, err);
-    }
-    if (status == SR_OK) {
-        fill_result(staged, ret);
-    }
-    staged->phase = SR_STAGED_FAILED; /* no further call is valid */
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");
+    SR_TRY_PREFIX(sr_staged_import_subjects(staged, err), err, "stage an archive");
+    fill_result(staged, ret);
+    return SR_OK;
 }

@@ -143,23 +143,20 @@ static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_
 static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
-    struct sr_dedup_entry *item = NULL;
-    int status = end_link(staged, err);
+    SR_TRY(end_link(staged, err));
 
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_flush(staged->writer, false, err);
-    }
+    SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
     (void)sr_read_u8(&reader); /* its kind */
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+    while (sr_reader_left(&reader) > 0) {
+        SR_AUTO_PTR(sr_free) struct sr_dedup_entry *item = NULL;
         SR_TRY(sr_snapshot_request_read(&reader, &item, err));
         /* Requests that changed nothing may have completed at the last revision after the previous
          * backup. */
         if (item->revision >= staged->base && item->revision <= staged->state.revision) {
-            status = sr_requests_install(staged->writer->store, item, err);
+            SR_TRY(sr_requests_install(staged->writer->store, item, err));
         }
-        sr_free(item);
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- The audit log ---- */

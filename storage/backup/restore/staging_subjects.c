@@ -100,6 +100,15 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
+static int visit_versions(struct sweep *sweep, struct sr_events *events, struct sr_work *work,
+                          struct sr_err *err)
+{
+    for (;;) {
+        SR_TRY(sr_events_next(events, work, err));
+        SR_TRY(visit_version(sweep, events, err));
+    }
+}
+
 /* SR_AGAIN: there is more. */
 static int read_batch(struct sweep *sweep, struct sr_err *err)
 {
@@ -110,11 +119,7 @@ static int read_batch(struct sweep *sweep, struct sr_err *err)
     SR_TRY(stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
                                                      : sr_view_open(sweep->store, &view, err));
     sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
-    int status = SR_OK;
-    while (status == SR_OK) {
-        status = sr_events_next(&events, &work, err);
-        status = status == SR_OK ? visit_version(sweep, &events, err) : status;
-    }
+    int status = visit_versions(sweep, &events, &work, err);
     sweep->revision = events.revision;
     sweep->sub = events.sub;
     sr_events_close(&events);
@@ -131,24 +136,31 @@ static int audit_deletion(struct sweep *sweep, const char *cause, struct sr_buf 
     return status;
 }
 
+static int delete_keys(struct sweep *sweep, struct sr_reader *reader, struct sr_change *change,
+                       Etcdserverpb__DeleteRangeRequest *request, struct sr_err *err)
+{
+    struct sr_reply ignored = {0};
+    while (sr_reader_left(reader) > 0) {
+        request->key.len = sr_read_u16(reader);
+        request->key.data = sweep->to_delete.data + reader->offset;
+        struct sr_bytes key = sr_read_bytes(reader, request->key.len);
+        SR_TRY(sr_change_delete_range(change, request, &ignored, err));
+        SR_TRY(sr_change_delete_index_entry(change, key, err));
+    }
+    return SR_OK;
+}
+
 static int delete_pending(struct sweep *sweep, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(sweep->to_delete.data, sweep->to_delete.size);
     struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    struct sr_reply ignored = {0};
     change.view->shows_hidden = true; /* a subject may be in its second erasure */
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
-        request.key.len = sr_read_u16(&reader);
-        request.key.data = sweep->to_delete.data + reader.offset;
-        struct sr_bytes key = sr_read_bytes(&reader, request.key.len);
-        status = sr_change_delete_range(&change, &request, &ignored, err);
-        status = status == SR_OK ? sr_change_delete_index_entry(&change, key, err) : status;
-    }
+    int status = delete_keys(sweep, &reader, &change, &request, err);
     change.view->shows_hidden = false;
     sr_buf_clear(&sweep->to_delete);
-    SR_TRY(status == SR_OK ? sr_change_end(&change, err) : status);
+    SR_TRY(status);
+    SR_TRY(sr_change_end(&change, err));
     SR_TRY(audit_deletion(sweep, "erased", &sweep->erased, err));
     SR_TRY(audit_deletion(sweep, "keyless", &sweep->keyless, err));
     return sr_store_flush_offline(sweep->store, err);
@@ -198,31 +210,31 @@ static int begin_epoch(struct sweep *sweep, struct sr_err *err)
     return sr_store_flush_offline(sweep->store, err);
 }
 
+static void sweep_close(struct sweep *sweep)
+{
+    sr_buf_wipe(&sweep->plain);
+    sr_buf_wipe(&sweep->to_delete);
+    sr_buf_wipe(&sweep->erased);
+    sr_buf_wipe(&sweep->keyless);
+}
+
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_store *store = staged->writer->store;
-    struct sweep sweep = {.staged = staged, .store = store};
+    SR_AUTO(sweep_close) struct sweep sweep = {.staged = staged, .store = store};
     store->entry_time_ms = staged->options.origin.time_ms;
     SR_TRY(import_keys(&sweep, staged->options.subject_keys, err));
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
         return SR_OK;
     }
-    int status = sr_pin_begin(store, &staged->pin, err);
-    staged->pinned = status == SR_OK;
-    if (status == SR_OK) { /* its entry precedes those of the deletions */
-        status = sr_audit_record_origin(store, &staged->options.origin, err);
+    SR_TRY(sr_pin_begin(store, &staged->pin, err));
+    staged->pinned = true;
+    /* its entry precedes those of the deletions */
+    SR_TRY(sr_audit_record_origin(store, &staged->options.origin, err));
+    SR_TRY(sweep_versions(&sweep, err));
+    if (store->system_records[SR_SYSTEM_ERASURE] != NULL) {
+        SR_TRY(begin_epoch(&sweep, err));
     }
-    if (status == SR_OK) {
-        status = sweep_versions(&sweep, err);
-    }
-    if (status == SR_OK && store->system_records[SR_SYSTEM_ERASURE] != NULL) {
-        status = begin_epoch(&sweep, err);
-    }
-    sr_buf_wipe(&sweep.plain);
-    sr_buf_wipe(&sweep.to_delete);
-    sr_buf_wipe(&sweep.erased);
-    sr_buf_wipe(&sweep.keyless);
-    SR_TRY(status);
     sr_pin_end(store, &staged->pin);
     staged->pinned = false;
     return sr_snapshot_writer_reopen(staged->writer, 0, err); /* reads the keys back */

@@ -83,22 +83,17 @@ static int add_event(struct readback *readback, const struct sr_event *event,
 /* Read some more versions. SR_NOT_FOUND: there are none. */
 static int read_batch(struct readback *readback, struct sr_err *err)
 {
-    struct sr_view *view = NULL;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     struct sr_event event;
-    int status = sr_view_open(readback->store, &view, err);
+    SR_TRY(sr_view_open(readback->store, &view, err));
 
-    if (status == SR_OK) {
-        struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
-        for (unsigned i = 0; status == SR_OK && i < BATCH_EVENTS; i++) {
-            status = sr_event_read(&events, readback->revision, readback->sub, &event, err);
-            if (status == SR_OK) {
-                status = add_event(readback, &event, &events.plain, err);
-            }
-        }
-        sr_event_reader_close(&events);
+    SR_AUTO(sr_event_reader_close)
+    struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
+    for (unsigned i = 0; i < BATCH_EVENTS; i++) {
+        SR_TRY(sr_event_read(&events, readback->revision, readback->sub, &event, err));
+        SR_TRY(add_event(readback, &event, &events.plain, err));
     }
-    sr_view_close(view);
-    return status;
+    return SR_OK;
 }
 
 static int compare_sums(struct sr_staged *staged, const struct readback *readback,
@@ -128,37 +123,35 @@ static int check_stop(const struct sr_staged *staged, struct sr_err *err)
  * audit log. */
 static int read_other_tables(struct sr_staged *staged, struct sr_err *err)
 {
-    struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
     SR_TRY(sr_snapshot_reader_open(staged->writer->store, &reader, err));
-    int status = SR_OK;
-    while (status == SR_OK &&
-           (chunk.data.size == 0 || chunk.data.data[0] != SR_SNAPSHOT_VERSIONS)) {
-        status = check_stop(staged, err);
-        if (status == SR_OK) {
-            status = sr_snapshot_reader_next(reader, &chunk, err);
-        }
+    while (!chunk.last && (chunk.data.size == 0 || chunk.data.data[0] != SR_SNAPSHOT_VERSIONS)) {
+        SR_TRY(check_stop(staged, err));
+        SR_TRY(sr_snapshot_reader_next(reader, &chunk, err));
     }
-    sr_snapshot_reader_close(reader);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return SR_OK;
+}
+
+static void readback_close(struct readback *readback)
+{
+    sr_buf_wipe(&readback->packed);
 }
 
 int sr_staged_verify(void *arg, struct sr_err *err)
 {
     struct sr_staged *staged = arg;
+    SR_AUTO(readback_close)
     struct readback readback = {.store = staged->writer->store, .sum = staged->readback_sum};
     int status = SR_OK;
 
     while (status == SR_OK) {
-        status = check_stop(staged, err);
-        if (status == SR_OK) {
-            status = read_batch(&readback, err);
-        }
+        SR_TRY(check_stop(staged, err));
+        status = read_batch(&readback, err);
     }
     if (status == SR_NOT_FOUND) {
         status = compare_sums(staged, &readback, err);
     }
-    sr_buf_wipe(&readback.packed);
     SR_TRY(status);
     return read_other_tables(staged, err);
 }

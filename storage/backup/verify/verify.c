@@ -374,15 +374,22 @@ static void check_chains(struct verifier *verifier, bool is_oldest)
 
 /* ---- All backups ---- */
 
+static int check_full_backups(struct verifier *verifier, struct sr_planner *planner,
+                              struct sr_err *err)
+{
+    SR_TRY(open_manifests(verifier, planner->full, planner->full_count, err));
+    if (verifier->count > 0) {
+        check_chains(verifier, true);
+        SR_TRY(check_archives(verifier, verifier->count, err));
+    }
+    return SR_OK;
+}
+
 static int verify_full_backups(struct verifier *verifier, struct sr_err *err)
 {
     struct sr_planner *planner = &verifier->planner;
     verifier->list = sr_calloc(planner->full_count + 1, sizeof(struct sr_manifest *));
-    int status = open_manifests(verifier, planner->full, planner->full_count, err);
-    if (status == SR_OK && verifier->count > 0) {
-        check_chains(verifier, true);
-        status = check_archives(verifier, verifier->count, err);
-    }
+    int status = check_full_backups(verifier, planner, err);
     close_manifests(verifier, 0);
     sr_free(verifier->list);
     verifier->list = NULL;
@@ -419,27 +426,32 @@ static void exclude_checked(struct verifier *verifier, const struct sr_manifest 
     }
 }
 
+static int check_incrementals(struct verifier *verifier, struct sr_planner *planner,
+                              size_t batch_max, struct sr_err *err)
+{
+    for (size_t left = planner->incremental_count; left > 0;) {
+        const struct sr_manifest *kept = verifier->count > 0 ? verifier->list[0] : NULL;
+        size_t batch = left < batch_max ? left : batch_max;
+        left -= batch;
+        SR_TRY(open_manifests(verifier, planner->incrementals + left, batch, err));
+        if (verifier->count > 0) {
+            size_t fresh = verifier->count;
+            check_chains(verifier, left == 0);
+            exclude_checked(verifier, kept, &fresh);
+            SR_TRY(check_archives(verifier, fresh, err));
+            keep_oldest(verifier);
+        }
+    }
+    return SR_OK;
+}
+
 static int verify_incrementals(struct verifier *verifier, struct sr_err *err)
 {
     struct sr_planner *planner = &verifier->planner;
     size_t batch_max =
         verifier->verify->batch_size == 0 ? BATCH_SIZE : verifier->verify->batch_size;
-    size_t left = planner->incremental_count;
-    int status = SR_OK;
     verifier->list = sr_calloc(batch_max + 1, sizeof(struct sr_manifest *));
-    while (status == SR_OK && left > 0) {
-        const struct sr_manifest *kept = verifier->count > 0 ? verifier->list[0] : NULL;
-        size_t batch = left < batch_max ? left : batch_max;
-        left -= batch;
-        status = open_manifests(verifier, planner->incrementals + left, batch, err);
-        if (status == SR_OK && verifier->count > 0) {
-            size_t fresh = verifier->count;
-            check_chains(verifier, left == 0);
-            exclude_checked(verifier, kept, &fresh);
-            status = check_archives(verifier, fresh, err);
-            keep_oldest(verifier);
-        }
-    }
+    int status = check_incrementals(verifier, planner, batch_max, err);
     close_manifests(verifier, 0);
     sr_free(verifier->list);
     verifier->list = NULL;
@@ -504,6 +516,18 @@ static int verify_segments(struct verifier *verifier, struct sr_err *err)
     return status;
 }
 
+static int verify_objects(struct verifier *verifier, struct sr_err *err)
+{
+    SR_TRY(sr_plan_list(&verifier->planner, err));
+    SR_TRY(verify_full_backups(verifier, err));
+    SR_TRY(verify_incrementals(verifier, err));
+    if (verifier->needed.point.epoch > 0) {
+        SR_TRY(verify_subject_keys(verifier, err));
+    }
+    check_age(verifier);
+    return verify_segments(verifier, err);
+}
+
 int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err)
 {
     struct verifier verifier = {.verify = verify,
@@ -518,20 +542,7 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
                                            .target = verify->targets.list[0],
                                            .options = &verifier.options,
                                            .plan = ret->plan};
-    int status = sr_plan_list(&verifier.planner, err);
-    if (status == SR_OK) {
-        status = verify_full_backups(&verifier, err);
-    }
-    if (status == SR_OK) {
-        status = verify_incrementals(&verifier, err);
-    }
-    if (status == SR_OK && verifier.needed.point.epoch > 0) {
-        status = verify_subject_keys(&verifier, err);
-    }
-    if (status == SR_OK) {
-        check_age(&verifier);
-        status = verify_segments(&verifier, err);
-    }
+    int status = verify_objects(&verifier, err);
     ret->faults += ret->plan->rejected + ret->plan->unreadable;
     if (ret->full_backups + ret->incrementals == 0) { /* other clusters may use the target too, but
                                                        * this one must be there */

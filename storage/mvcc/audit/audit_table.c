@@ -103,11 +103,12 @@ int sr_audit_span_load(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_a
     struct sr_reader reader = sr_reader_of(packed, sizeof(packed));
     size_t size = 0;
     int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
-    if (status == SR_OK) {
-        status = sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err);
+    if (status != SR_NOT_FOUND) {
+        SR_TRY(status);
+        SR_TRY(sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err));
     }
     sr_audit_span_read(&reader, ret);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return SR_OK;
 }
 
 struct sr_audit_span sr_store_audit_span(struct sr_store *store)
@@ -229,13 +230,12 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
     const struct sr_audit_link *head = &cursor->span.head;
     sr_check(cursor->at.number < head->number);
     SR_TRY(find(cursor, cursor->at.number + 1, ret, err));
-    int status = sr_audit_link_advance(&cursor->at, ret, err);
-    if (status == SR_OK && cursor->at.number >= head->number &&
-        !sr_audit_link_equal(&cursor->at, head)) {
-        status =
-            sr_audit_corrupt(err, ret->first, "forked: the block does not match the stored head");
+    SR_TRY_PREFIX(sr_audit_link_advance(&cursor->at, ret, err), err, "audit log");
+    if (cursor->at.number >= head->number && !sr_audit_link_equal(&cursor->at, head)) {
+        (void)sr_audit_corrupt(err, ret->first, "forked: the block does not match the stored head");
+        return sr_err_prefix(err, "audit log");
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
+    return SR_OK;
 }
 
 int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64_t *after,

@@ -76,44 +76,33 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
                         uint64_t digest, struct sr_outcome *ret, struct sr_err *err)
 {
     sr_lmdb_enter(&store->lmdb);
-    MDB_txn *txn = NULL;
-    struct sr_decryptor decryptor;
+    SR_AUTO_PTR(mdb_txn_abort) MDB_txn *txn = NULL;
+    SR_AUTO(sr_decryptor_close) struct sr_decryptor decryptor;
     sr_decryptor_init(&decryptor, &store->lmdb);
-    struct sr_dedup_entry *item = NULL;
+    SR_AUTO_PTR(sr_free) struct sr_dedup_entry *item = NULL;
     uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
     sr_put_u64(key_bytes, number);
     MDB_val key = {sizeof(key_bytes), key_bytes};
     MDB_val value = {0};
-    int status = SR_OK;
     int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
     if (code == 0) {
         code = mdb_get(txn, store->lmdb.request, &key, &value);
     }
     if (code == MDB_NOTFOUND) {
-        status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is missing",
-                            (unsigned long long)number);
-        goto out;
+        return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is missing",
+                          (unsigned long long)number);
     }
     if (code != 0) {
-        status = sr_lmdb_failed(code, "read deduplication entry", err);
-        goto out;
+        return sr_lmdb_failed(code, "read deduplication entry", err);
     }
-    status = sr_request_record_decrypt(&decryptor, txn, &key, &value, &item, err);
-    if (status != SR_OK) {
-        goto out;
-    }
+    SR_TRY(sr_request_record_decrypt(&decryptor, txn, &key, &value, &item, err));
     if (memcmp(&item->name, name, sizeof(*name)) != 0) {
-        status =
-            sr_err_set(err, SR_CORRUPT, "deduplication entry %llu belongs to a different request",
-                       (unsigned long long)number);
-        goto out;
+        return sr_err_set(err, SR_CORRUPT,
+                          "deduplication entry %llu belongs to a different request",
+                          (unsigned long long)number);
     }
     copy_result(item, digest, ret);
-out:
-    sr_free(item);
-    sr_decryptor_close(&decryptor);
-    mdb_txn_abort(txn);
-    return status;
+    return SR_OK;
 }
 
 int sr_requests_find(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
@@ -214,13 +203,13 @@ size_t sr_requests_count(const struct sr_store *store)
 int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *decryptor,
                      struct sr_err *err)
 {
+    SR_AUTO_PTR(sr_requests_free)
     struct sr_requests *requests = sr_request_ring_new(store->hash_key);
     const struct sr_request_clock *clock = &store->apply.requests;
     uint8_t first[SR_REQUEST_KEY_BYTES];
-    MDB_cursor *cursor = NULL;
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
     MDB_val key = {sizeof(first), first};
     MDB_val value = {0};
-    int status = SR_OK;
     sr_put_u64(first, clock->first); /* expired entries may not have been removed yet */
     sr_request_ring_start(requests, clock->first);
     int code = mdb_cursor_open(txn, store->lmdb.request, &cursor);
@@ -228,32 +217,20 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
         code = mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE);
     }
     for (; code == 0; code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
-        struct sr_dedup_entry *item = NULL;
-        status = sr_request_record_decrypt(decryptor, txn, &key, &value, &item, err);
-        if (status != SR_OK) {
-            goto out;
-        }
+        SR_AUTO_PTR(sr_free) struct sr_dedup_entry *item = NULL;
+        SR_TRY(sr_request_record_decrypt(decryptor, txn, &key, &value, &item, err));
         if (item->number == requests->next && !sr_request_ring_has(requests, &item->name)) {
             sr_request_ring_add(requests, store->options.timed_requests_max, &item->name, NULL);
         } else {
-            status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
-                                (unsigned long long)item->number);
-        }
-        sr_free(item);
-        if (status != SR_OK) {
-            goto out;
+            return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
+                              (unsigned long long)item->number);
         }
     }
     if (code != MDB_NOTFOUND) {
-        status = sr_lmdb_failed(code, "read deduplication entries", err);
-        goto out;
+        return sr_lmdb_failed(code, "read deduplication entries", err);
     }
-    store->requests = requests;
-    requests = NULL;
-out:
-    mdb_cursor_close(cursor);
-    sr_requests_free(requests);
-    return status;
+    store->requests = SR_TAKE(requests);
+    return SR_OK;
 }
 
 /* Deletes up to REMOVED_MAX results before number @first from LMDB. */

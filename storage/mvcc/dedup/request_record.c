@@ -95,17 +95,13 @@ int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, cons
         return sr_err_set(err, SR_CORRUPT, "deduplication entry: invalid size");
     }
     size_t size = encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
-    uint8_t *plain = sr_alloc(size);
-    int status = sr_value_decrypt(
-        decryptor, txn, SR_DOMAIN_REQUEST, (struct sr_bytes){key->mv_data, key->mv_size},
-        (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, plain, err);
-    if (status == SR_OK) {
-        status = sr_request_record_parse(sr_get_u64(key->mv_data), (struct sr_bytes){plain, size},
-                                         ret, err);
-    } else {
-        (void)sr_err_prefix(err, "deduplication entry");
-    }
-    sr_secret_wipe(plain, size);
-    sr_free(plain);
-    return status;
+    SR_AUTO(sr_buf_wipe) struct sr_buf buffer = {0};
+    uint8_t *plain = sr_buf_extend(&buffer, size);
+    SR_TRY_PREFIX(sr_value_decrypt(decryptor, txn, SR_DOMAIN_REQUEST,
+                                   (struct sr_bytes){key->mv_data, key->mv_size},
+                                   (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, plain,
+                                   err),
+                  err, "deduplication entry");
+    return sr_request_record_parse(sr_get_u64(key->mv_data), (struct sr_bytes){plain, size}, ret,
+                                   err);
 }

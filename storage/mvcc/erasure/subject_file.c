@@ -109,44 +109,42 @@ static int read_bytes(int fd, uint64_t offset, size_t size, struct sr_buf *frame
 static int read_frame(struct sr_store *store, int fd, struct sr_subject_file *read,
                       struct sr_err *err)
 {
-    struct sr_buf frame = {0};
-    int status = read_bytes(fd, read->bytes, HEAD_BYTES, &frame, err);
-    uint32_t size = status == SR_OK ? sr_get_u32(frame.data) : 0;
-    if (status == SR_OK) {
-        status = read_bytes(fd, read->bytes, frame_bytes(size), &frame, err);
-    }
-    if (status == SR_OK) {
-        sr_put_u32(frame.data, size); /* do not trust the size from the second read */
-        status = crypt_frame(store, read, frame.data, false, err);
-    }
-    if (status == SR_OK) {
-        status = sr_subjects_unpack(store->subjects, read->point.epoch,
-                                    (struct sr_bytes){frame.data + HEAD_BYTES, size}, err);
-    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf frame = {0};
+    SR_TRY(read_bytes(fd, read->bytes, HEAD_BYTES, &frame, err));
+    uint32_t size = sr_get_u32(frame.data);
+    SR_TRY(read_bytes(fd, read->bytes, frame_bytes(size), &frame, err));
+    sr_put_u32(frame.data, size); /* do not trust the size from the second read */
+    SR_TRY(crypt_frame(store, read, frame.data, false, err));
+    SR_TRY(sr_subjects_unpack(store->subjects, read->point.epoch,
+                              (struct sr_bytes){frame.data + HEAD_BYTES, size}, err));
     read->bytes += frame.size;
-    sr_buf_wipe(&frame);
-    return status;
+    return SR_OK;
+}
+
+static int read_frames(struct sr_store *store, const struct sr_subject_file *file, int fd,
+                       struct sr_err *err)
+{
+    struct sr_subject_file read = {.point = file->point, .number = file->number};
+    while (read.bytes < file->bytes) {
+        SR_TRY(read_frame(store, fd, &read, err));
+    }
+    if (sr_subjects_point(store->subjects).rows != file->point.rows) {
+        return sr_err_set(err, SR_CORRUPT, "keys are missing");
+    }
+    return SR_OK;
 }
 
 int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
     const struct sr_subject_file *file = &store->subject_file;
-    int fd = -1;
+    SR_AUTO(sr_fd_close) int fd = -1;
     SR_TRY(sr_subject_file_find(&store->decryptor, txn, &store->subject_file, err));
     if (file->point.epoch == 0) {
         return SR_OK;
     }
     SR_TRY(open_file(store, file->number, O_RDONLY, &fd, err));
     store->subject_file.started_ns = sr_clock_monotonic_ns();
-    struct sr_subject_file read = {.point = file->point, .number = file->number};
-    int status = SR_OK;
-    while (status == SR_OK && read.bytes < file->bytes) {
-        status = read_frame(store, fd, &read, err);
-    }
-    close(fd);
-    if (status == SR_OK && sr_subjects_point(store->subjects).rows != file->point.rows) {
-        status = sr_err_set(err, SR_CORRUPT, "keys are missing");
-    }
+    int status = read_frames(store, file, fd, err);
     return status == SR_OK ? sr_subject_file_cleanup(store, err)
                            : sr_err_prefix(err, NAME ".%" PRIu64, file->number);
 }
@@ -156,26 +154,23 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
 static int write_frame(struct sr_store *store, int fd, struct sr_subject_file *file, uint32_t first,
                        struct sr_err *err)
 {
-    struct sr_buf frame = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf frame = {0};
     sr_buf_append_u32(&frame, 0);
     sr_buf_append_u32(&frame, sr_keyring_active_id(store->options.keyring));
     sr_random_bytes(sr_buf_extend(&frame, SR_SALT_BYTES), SR_SALT_BYTES);
-    int status = sr_subjects_pack(store->subjects, file->point, first, &frame, err);
+    SR_TRY(sr_subjects_pack(store->subjects, file->point, first, &frame, err));
     size_t size = frame.size - HEAD_BYTES;
     sr_put_u32(frame.data, (uint32_t)size);
     (void)sr_buf_extend(&frame, SR_AEAD_TAG_BYTES);
-    if (status == SR_OK) {
-        status = crypt_frame(store, file, frame.data, true, err);
-    }
-    if (status == SR_OK) {
-        size_t rest = frame_bytes(size) - frame.size;
-        memset(sr_buf_extend(&frame, rest), 0, rest);
-        int code = sr_file_pwrite(fd, frame.data, frame.size, file->bytes);
-        status = code == 0 ? SR_OK : sr_err_errno(err, SR_IO, -code, "write");
+    SR_TRY(crypt_frame(store, file, frame.data, true, err));
+    size_t rest = frame_bytes(size) - frame.size;
+    memset(sr_buf_extend(&frame, rest), 0, rest);
+    int code = sr_file_pwrite(fd, frame.data, frame.size, file->bytes);
+    if (code != 0) {
+        return sr_err_errno(err, SR_IO, -code, "write");
     }
     file->bytes += frame.size;
-    sr_buf_wipe(&frame);
-    return status;
+    return SR_OK;
 }
 
 /* Append the rows from @first on to @file, and sync it. */
@@ -183,19 +178,16 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
                       struct sr_err *err)
 {
     bool is_new = file->bytes == 0;
-    int fd = -1;
+    SR_AUTO(sr_fd_close) int fd = -1;
     SR_TRY(sr_store_verify_file(store, err)); /* another volume may be mounted there now */
     SR_TRY(open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err));
-    int status = SR_OK;
     do {
-        status = write_frame(store, fd, file, first, err);
+        SR_TRY(write_frame(store, fd, file, first, err));
         first += SR_SUBJECT_CHUNK_ROWS;
-    } while (status == SR_OK && first < file->point.rows);
-    if (status == SR_OK && fdatasync(fd) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "sync");
+    } while (first < file->point.rows);
+    if (fdatasync(fd) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "sync");
     }
-    close(fd);
-    SR_TRY(status);
     return is_new ? sr_file_sync_dir(store->dir, err) : SR_OK;
 }
 

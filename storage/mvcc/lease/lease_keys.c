@@ -87,24 +87,22 @@ static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct 
 int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
                       struct sr_err *err)
 {
-    struct sr_buf encrypted = {0};
-    int status = SR_OK;
-    for (const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0);
-         entry != NULL && status == SR_OK; entry = sr_memtable_log_next(entry)) {
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    for (const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0); entry != NULL;
+         entry = sr_memtable_log_next(entry)) {
         int64_t before = entry->lease_before;
         int64_t now = entry->version.lease;
         if (before == now) {
             continue;
         }
         if (before != 0) {
-            status = delete_row(lmdb, txn, before, sr_memtable_key(entry), err);
+            SR_TRY(delete_row(lmdb, txn, before, sr_memtable_key(entry), err));
         }
-        if (now != 0 && status == SR_OK) {
-            status = put_row(lmdb, txn, now, sr_memtable_key(entry), &encrypted, err);
+        if (now != 0) {
+            SR_TRY(put_row(lmdb, txn, now, sr_memtable_key(entry), &encrypted, err));
         }
     }
-    sr_buf_close(&encrypted);
-    return status;
+    return SR_OK;
 }
 
 /* ---- Reading ---- */
@@ -154,14 +152,14 @@ static int visit_row(struct sr_lease_search *search, struct sr_view *view, const
     struct sr_bytes encrypted = {links.data + links.size, SR_ENCRYPTED_OVERHEAD_BYTES};
     int status = sr_value_decrypt(&view->decryptor, view->txn, SR_DOMAIN_LEASE, row_key, encrypted,
                                   nothing, &view->err);
-    if (status == SR_OK) {
-        search->last_size = row_key.size - ID_BYTES;
-        memcpy(search->last, row_key.data + ID_BYTES, search->last_size);
-        status = sr_name_decrypt(view->store->lmdb.codec, links,
-                                 (struct sr_bytes){search->last, search->last_size}, &search->name,
-                                 &view->err);
-    }
     if (status != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    search->last_size = row_key.size - ID_BYTES;
+    memcpy(search->last, row_key.data + ID_BYTES, search->last_size);
+    if (sr_name_decrypt(view->store->lmdb.codec, links,
+                        (struct sr_bytes){search->last, search->last_size}, &search->name,
+                        &view->err) != SR_OK) {
         return sr_view_failed(view, err);
     }
     return add_name(search, view, (struct sr_bytes){search->name.data, search->name.size}, err);

@@ -63,19 +63,22 @@ static int add_unindexed(struct index *index, struct sr_err *err)
     return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read log", err);
 }
 
+static void index_close(struct index *index)
+{
+    sr_decryptor_close(&index->decryptor);
+}
+
 static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *path, int64_t indexed,
                         struct sr_err *err)
 {
-    struct index index = {.lmdb = lmdb, .txn = txn, .indexed = indexed};
+    SR_AUTO(index_close) struct index index = {.lmdb = lmdb, .txn = txn, .indexed = indexed};
     struct sr_pages_visitor visitor = {
         .compare = compare_names, .entry = check_entry, .arg = &index};
-    int status = sr_table_digest_verify(&lmdb->digests, SR_DIGEST_LOG, txn, lmdb->log, err);
+    SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_LOG, txn, lmdb->log, err));
 
     sr_decryptor_init(&index.decryptor, lmdb);
-    status = status == SR_OK ? sr_pages_check_table(path, "idx", &visitor, err) : status;
-    status = status == SR_OK ? add_unindexed(&index, err) : status;
-    sr_decryptor_close(&index.decryptor);
-    SR_TRY(status);
+    SR_TRY(sr_pages_check_table(path, "idx", &visitor, err));
+    SR_TRY(add_unindexed(&index, err));
     if (index.sum != lmdb->digests.sums[SR_DIGEST_LOG]) {
         return sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");
     }

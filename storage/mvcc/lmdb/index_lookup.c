@@ -47,7 +47,6 @@ int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *want
     struct sr_version neighbor;
     MDB_val before;
     MDB_val encrypted;
-    int status = SR_OK;
     int code = mdb_cursor_get(cursor, wanted, ret_encrypted, MDB_SET_RANGE);
 
     *ret_status = SR_OK;
@@ -55,21 +54,23 @@ int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *want
         return code;
     }
     if (code == 0) {
-        status = compare_keys(view, &sought, wanted) > 0
-                     ? out_of_order(view)
-                     : check_entry(view, wanted, ret_encrypted, ret_version);
+        *ret_status = compare_keys(view, &sought, wanted) > 0
+                          ? out_of_order(view)
+                          : check_entry(view, wanted, ret_encrypted, ret_version);
+    }
+    if (*ret_status != SR_OK) {
+        return code;
     }
     int prev_code = mdb_cursor_get(cursor, &before, &encrypted, code == 0 ? MDB_PREV : MDB_LAST);
     if (prev_code != 0 && prev_code != MDB_NOTFOUND) {
         return prev_code;
     }
-    if (status == SR_OK && prev_code == 0) {
-        status = compare_keys(view, &before, &sought) >= 0
-                     ? out_of_order(view)
-                     : check_entry(view, &before, &encrypted, &neighbor);
+    if (prev_code == 0) {
+        *ret_status = compare_keys(view, &before, &sought) >= 0
+                          ? out_of_order(view)
+                          : check_entry(view, &before, &encrypted, &neighbor);
     }
-    *ret_status = status;
-    if (status != SR_OK || code != 0) {
+    if (*ret_status != SR_OK || code != 0) {
         return code;
     }
     /* Move back to the entry found. At the first entry there was no step back to undo. */

@@ -163,24 +163,20 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     unsigned flags = empty ? MDB_CREATE : 0;
     uint32_t features = 0;
     uint32_t data_key_id = 0;
-    int status = open_tables(lmdb, txn, flags, err);
+    SR_TRY(open_tables(lmdb, txn, flags, err));
 
-    if (status == SR_OK) {
-        status = empty ? sr_lmdb_format_write(lmdb, txn, options, &data_key_id, err)
-                       : sr_lmdb_format_check(lmdb, txn, options, &features, &data_key_id, err);
-    }
-    if (status == SR_OK && (features & SR_STORE_AUDIT) != 0) {
-        status = sr_audit_table_open(lmdb, txn, 0, err);
+    SR_TRY(empty ? sr_lmdb_format_write(lmdb, txn, options, &data_key_id, err)
+                 : sr_lmdb_format_check(lmdb, txn, options, &features, &data_key_id, err));
+    if ((features & SR_STORE_AUDIT) != 0) {
+        SR_TRY(sr_audit_table_open(lmdb, txn, 0, err));
         atomic_store(&lmdb->has_audit, true);
     }
-    if (status == SR_OK && (features & SR_STORE_LEASES) != 0) {
-        status = sr_lmdb_open_leases(lmdb, txn, 0, err);
+    if ((features & SR_STORE_LEASES) != 0) {
+        SR_TRY(sr_lmdb_open_leases(lmdb, txn, 0, err));
         atomic_store(&lmdb->has_leases, true);
     }
-    if (status == SR_OK) {
-        lmdb->names_data_key_id = data_key_id;
-        status = sr_name_cipher_new(options->keyring, data_key_id, &lmdb->codec, err);
-    }
+    lmdb->names_data_key_id = data_key_id;
+    int status = sr_name_cipher_new(options->keyring, data_key_id, &lmdb->codec, err);
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_KEY,
                           "the data key that encrypts key names is not in the keyring");
@@ -320,55 +316,34 @@ static int check_pages(const struct sr_store_options *options, bool *ret_fully_c
 int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,
                  struct sr_lmdb *ret, struct sr_err *err)
 {
-    struct sr_lmdb lmdb = {.keyring = options->keyring};
-    MDB_txn *txn = NULL;
+    SR_AUTO(sr_lmdb_close) struct sr_lmdb lmdb = {.keyring = options->keyring};
+    SR_AUTO_PTR(mdb_txn_abort) MDB_txn *txn = NULL;
     bool empty = false;
-    int status = check_pages(options, &lmdb.fully_checked, err);
+    SR_TRY(check_pages(options, &lmdb.fully_checked, err));
 
-    if (status == SR_OK) {
-        status = open_env(options, &lmdb, err);
-    }
-    if (status == SR_OK) {
-        status = is_empty(&lmdb, options->must_exist, &empty, err);
-    }
-    if (status != SR_OK) {
-        goto out;
-    }
-    status = mdb_txn_begin(lmdb.env, NULL, empty ? 0 : MDB_RDONLY, &txn);
-    if (status != 0) {
-        status = sr_lmdb_failed(status, "open database", err);
-        goto out;
+    SR_TRY(open_env(options, &lmdb, err));
+    SR_TRY(is_empty(&lmdb, options->must_exist, &empty, err));
+    int code = mdb_txn_begin(lmdb.env, NULL, empty ? 0 : MDB_RDONLY, &txn);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "open database", err);
     }
     if (empty) {
         sr_random_bytes(lmdb.digests.key, sizeof(lmdb.digests.key));
     }
-    status = open_content(&lmdb, txn, options, empty, err);
-    if (status == SR_OK && empty) {
-        status = sr_meta_put_state(&lmdb, txn, initial, err);
+    SR_TRY(open_content(&lmdb, txn, options, empty, err));
+    if (empty) {
+        SR_TRY(sr_meta_put_state(&lmdb, txn, initial, err));
     }
-    if (status != SR_OK) {
-        goto out;
-    }
-    status = mdb_txn_commit(txn);
-    txn = NULL;
-    if (status != 0) {
-        status = sr_lmdb_failed(status, "create database", err);
-        goto out;
+    code = mdb_txn_commit(SR_TAKE(txn));
+    if (code != 0) {
+        return sr_lmdb_failed(code, "create database", err);
     }
     sr_value_txn_end(&lmdb, true);
     if (empty) {
-        status = sync_dir(options->dir, err);
+        SR_TRY(sync_dir(options->dir, err));
     }
-out:
-    if (txn != NULL) {
-        mdb_txn_abort(txn);
-    }
-    if (status != SR_OK) {
-        sr_lmdb_close(&lmdb);
-    } else {
-        *ret = lmdb;
-    }
-    return status;
+    *ret = SR_TAKE(lmdb);
+    return SR_OK;
 }
 
 void sr_lmdb_close(struct sr_lmdb *lmdb)

@@ -32,6 +32,9 @@
 #include "storage/mvcc/lmdb/table_digest.h"
 #include "storage/mvcc/store.h"
 
+SR_DEFINE_AUTO_PTR(mdb_txn_abort, MDB_txn *);
+SR_DEFINE_AUTO_PTR(mdb_cursor_close, MDB_cursor *);
+
 #define SR_STORE_FORMAT             2
 
 #define SR_ENCRYPTED_PREFIX_BYTES   12

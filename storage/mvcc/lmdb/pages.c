@@ -159,40 +159,31 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
 
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err)
 {
-    struct sr_page_file file;
+    SR_AUTO(sr_page_file_close) struct sr_page_file file = {.fd = -1};
     struct tables tables = {.file = &file, .unordered = unordered};
-    int status = sr_page_file_open(&file, path, ret_empty, err);
+    SR_TRY_PREFIX(sr_page_file_open(&file, path, ret_empty, err), err, "%s", path);
 
-    if (status == SR_OK && !*ret_empty) {
-        status = walk_tables(&tables, err);
-        if (status == SR_OK) {
-            status = check_free(&file, err);
-        }
-        sr_page_file_close(&file);
+    if (!*ret_empty) {
+        SR_TRY_PREFIX(walk_tables(&tables, err), err, "%s", path);
+        SR_TRY_PREFIX(check_free(&file, err), err, "%s", path);
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+    return SR_OK;
 }
 
 int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
                          bool *ret_fully_checked, struct sr_err *err)
 {
-    struct sr_page_file file;
+    SR_AUTO(sr_page_file_close) struct sr_page_file file = {.fd = -1};
     struct tables tables = {.file = &file, .unordered = unordered, .quick = true};
     bool empty = false;
-    int status = sr_page_file_open(&file, path, &empty, err);
+    SR_TRY_PREFIX(sr_page_file_open(&file, path, &empty, err), err, "%s", path);
 
     *ret_fully_checked = bytes_max == 0 || file.pages * file.page_size <= bytes_max;
-    if (status == SR_OK && !*ret_fully_checked) {
-        status = walk_tables(&tables, err);
-        if (status == SR_OK) {
-            status = check_free(&file, err);
-        }
+    if (!*ret_fully_checked) {
+        SR_TRY_PREFIX(walk_tables(&tables, err), err, "%s", path);
+        SR_TRY_PREFIX(check_free(&file, err), err, "%s", path);
         /* The file appears truncated. A full check confirms it. */
         *ret_fully_checked = !sr_page_file_end_is_marked(&file);
-    }
-    sr_page_file_close(&file);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "%s", path);
     }
     return *ret_fully_checked ? sr_pages_check(path, unordered, &empty, err) : SR_OK;
 }
@@ -208,25 +199,19 @@ int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from
 int sr_pages_check_table(const char *path, const char *name, const struct sr_pages_visitor *visitor,
                          struct sr_err *err)
 {
-    struct sr_page_file file;
+    SR_AUTO(sr_page_file_close) struct sr_page_file file = {.fd = -1};
     struct tables tables = {.file = &file, .wanted = name};
     bool empty = false;
-    int status = sr_page_file_open(&file, path, &empty, err);
+    SR_TRY_PREFIX(sr_page_file_open(&file, path, &empty, err), err, "%s", path);
 
-    if (status != SR_OK || empty) {
-        return status == SR_OK ? sr_err_set(err, SR_CORRUPT, "%s is empty", path)
-                               : sr_err_prefix(err, "%s", path);
+    if (empty) {
+        return sr_err_set(err, SR_CORRUPT, "%s is empty", path);
     }
-    status = walk_tables(&tables, err);
-    if (status == SR_OK && !tables.found) {
-        status = sr_err_set(err, SR_CORRUPT, "table %s is missing", name);
+    SR_TRY_PREFIX(walk_tables(&tables, err), err, "%s", path);
+    if (!tables.found) {
+        return sr_err_set(err, SR_CORRUPT, "%s: table %s is missing", path, name);
     }
-    if (status == SR_OK) {
-        status = check_free(&file, err);
-    }
-    if (status == SR_OK) {
-        status = sr_page_tree_walk(&file, &tables.tree, visitor, name, err);
-    }
-    sr_page_file_close(&file);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+    SR_TRY_PREFIX(check_free(&file, err), err, "%s", path);
+    SR_TRY_PREFIX(sr_page_tree_walk(&file, &tables.tree, visitor, name, err), err, "%s", path);
+    return SR_OK;
 }

@@ -265,15 +265,12 @@ int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size,
         return sr_err_set(err, SR_CORRUPT, "the overflow value at page %" PRIu64 " is truncated",
                           page);
     }
-    int status = SR_OK;
-    for (uint64_t i = 1; status == SR_OK && i < pages; i++) {
-        status = sr_page_mark_used(file, page + i, err);
+    for (uint64_t i = 1; i < pages; i++) {
+        SR_TRY(sr_page_mark_used(file, page + i, err));
     }
-    if (status == SR_OK) {
-        status = read_at(file, page * file->page_size + PAGE_HEADER, sr_buf_extend(out, size), size,
-                         err);
-    }
+    SR_TRY(
+        read_at(file, page * file->page_size + PAGE_HEADER, sr_buf_extend(out, size), size, err));
     file->read_bytes += size;
     *ret_pages = pages;
-    return status;
+    return SR_OK;
 }

@@ -184,26 +184,25 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
     struct sr_bytes value = {node->data, node->data_size};
     unsigned kind = walk->tree == &walk->file->main ? NODE_TREE : 0;
     uint64_t pages = 0;
-    int status;
 
     walk->entries++;
     if ((node->flags & ~NODE_BIG) != kind || node->key.size == 0) {
         return sr_err_set(err, SR_CORRUPT, "invalid entry");
     }
-    status = check_order(walk, node->key, false, err);
+    SR_TRY(check_order(walk, node->key, false, err));
     walk->seeking = walk->seeking && compare_to_start(walk, node->key) < 0;
-    SR_TRY(status);
     if (walk->seeking || walk->stopped) {
         return SR_OK;
     }
     if ((node->flags & NODE_BIG) != 0) {
         sr_buf_clear(&walk->big);
-        status = sr_page_read_overflow(walk->file, sr_page_u64(node->data), node->data_size,
-                                       &walk->big, &pages, err);
+        SR_TRY(sr_page_read_overflow(walk->file, sr_page_u64(node->data), node->data_size,
+                                     &walk->big, &pages, err));
         value.data = walk->big.data;
     }
     walk->overflow_pages += pages;
-    if (status == SR_OK && walk->visitor->entry != NULL) {
+    int status = SR_OK;
+    if (walk->visitor->entry != NULL) {
         status = walk->visitor->entry(walk->visitor->arg, node->key, value, err);
     }
     walk->stopped = status == SR_AGAIN;
@@ -247,19 +246,14 @@ static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct 
 {
     uint8_t *page = walk->pages + (size_t)level * walk->file->page_size;
     bool leaf = level + 1 == walk->tree->depth;
-    int status = sr_page_read(walk->file, number, page, err);
+    SR_TRY_PREFIX(sr_page_read(walk->file, number, page, err), err, "page %" PRIu64, number);
 
-    if (status == SR_OK && (sr_page_u16(page + 10) != (leaf ? PAGE_LEAF : PAGE_BRANCH) ||
-                            !has_valid_header(walk->file->page_size, page) ||
-                            !has_valid_nodes(walk->file->page_size, page))) {
-        status = sr_err_set(err, SR_CORRUPT, "corrupt page structure");
+    if (sr_page_u16(page + 10) != (leaf ? PAGE_LEAF : PAGE_BRANCH) ||
+        !has_valid_header(walk->file->page_size, page) ||
+        !has_valid_nodes(walk->file->page_size, page)) {
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 ": corrupt page structure", number);
     }
-    if (status == SR_OK) {
-        SR_TRY(leaf ? walk_leaf(walk, page, err) : walk_branch(walk, page, level, err));
-    } else {
-        (void)sr_err_prefix(err, "page %" PRIu64, number);
-    }
-    return status;
+    return leaf ? walk_leaf(walk, page, err) : walk_branch(walk, page, level, err);
 }
 
 static bool counts_agree(const struct walk *walk)
@@ -270,28 +264,30 @@ static bool counts_agree(const struct walk *walk)
            walk->overflow_pages == tree->overflow_pages && walk->entries == tree->entries;
 }
 
+static void walk_close(struct walk *walk)
+{
+    sr_free(walk->pages);
+    sr_buf_close(&walk->big);
+}
+
 int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
                       const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err)
 {
+    SR_AUTO(walk_close)
     struct walk walk = {
         .file = file, .tree = tree, .visitor = visitor, .seeking = visitor->from.size > 0};
-    int status = SR_OK;
 
     if ((tree->root == PAGE_NONE) != (tree->depth == 0) || tree->depth > DEPTH_MAX) {
         return sr_err_set(err, SR_CORRUPT, "table %s: invalid depth %u", name, tree->depth);
     }
     walk.pages = sr_alloc((size_t)file->page_size * (tree->depth + 1u));
     if (tree->depth > 0) {
-        status = walk_page(&walk, tree->root, 0, err);
+        SR_TRY_PREFIX(walk_page(&walk, tree->root, 0, err), err, "table %s", name);
     }
-    if (status == SR_OK && visitor->from.size == 0 && !walk.stopped && !counts_agree(&walk)) {
-        status = sr_err_set(err, SR_CORRUPT, "found %" PRIu64 " entries instead of %" PRIu64,
-                            walk.entries, tree->entries);
-    }
-    sr_free(walk.pages);
-    sr_buf_close(&walk.big);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "table %s", name);
+    if (visitor->from.size == 0 && !walk.stopped && !counts_agree(&walk)) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "table %s: found %" PRIu64 " entries instead of %" PRIu64, name,
+                          walk.entries, tree->entries);
     }
     return walk.stopped ? SR_AGAIN : SR_OK;
 }

@@ -89,11 +89,14 @@ static bool is_large(const struct sr_share *share)
 int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_shares *shares = store->shares;
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     size_t size = 0;
     pthread_mutex_lock(&shares->mutex);
     bool has_limits = shares->refreshed_ns != 0;
     pthread_mutex_unlock(&shares->mutex);
+    if (!has_limits) {
+        return SR_OK;
+    }
     for (size_t i = 1; i < shares->count; i++) {
         const struct sr_share *share = shares->list[i];
         if (!is_large(share)) {
@@ -106,17 +109,15 @@ int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
             sr_buf_append_u64(&packed, (uint64_t)share->quotas[resource].used);
         }
     }
-    int status = !has_limits ? SR_NOT_FOUND
-                 : packed.size > 0
-                     ? SR_OK
-                     : sr_meta_plaintext_size(&store->lmdb, txn, META_NAME, &size, err);
-    if (status == SR_OK) {
-        sr_buf_append_u8(&packed, 0); /* ends the list */
-        status = sr_meta_put_encrypted(&store->lmdb, txn, META_NAME,
-                                       (struct sr_bytes){packed.data, packed.size}, err);
+    if (packed.size == 0) {
+        int status = sr_meta_plaintext_size(&store->lmdb, txn, META_NAME, &size, err);
+        if (status != SR_OK) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
     }
-    sr_buf_close(&packed);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    sr_buf_append_u8(&packed, 0); /* ends the list */
+    return sr_meta_put_encrypted(&store->lmdb, txn, META_NAME,
+                                 (struct sr_bytes){packed.data, packed.size}, err);
 }
 
 int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)

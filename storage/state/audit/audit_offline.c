@@ -53,22 +53,18 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
                                 : system_record->cached[SR_AUDIT_RESTORED] != 0)) {
         return SR_OK;
     }
-    struct sr_audit_description description = {0};
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     uint64_t from = 0;
     (void)sr_apply_context_of(store);
-    int status = sr_audit_inherit(store, &from, err);
+    SR_TRY(sr_audit_inherit(store, &from, err));
     sr_buf_append(&description.detail, origin->detail, strlen(origin->detail));
     if (from != 0) {
         sr_audit_detail(&description, "from_cluster", "%016" PRIx64, from);
     }
     sr_audit_detail(&description, "cluster", "%016" PRIx64, store->options.cluster_id);
     sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_PUT, (struct sr_bytes){0});
-    if (status == SR_OK) {
-        status = append(store, origin, origin->operation, &description.detail,
-                        (struct sr_bytes){description.keys.data, description.keys.size}, err);
-    }
-    sr_audit_description_close(&description);
-    SR_TRY(status);
+    SR_TRY(append(store, origin, origin->operation, &description.detail,
+                  (struct sr_bytes){description.keys.data, description.keys.size}, err));
     return sr_store_flush_offline(store, err);
 }
 

@@ -59,20 +59,23 @@ int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, siz
     if (search->revision == 0 || search->revision < view->state.compact_revision) {
         SR_TRY(start(search, view, &work, err));
     }
-    int status = SR_OK;
-    while (status == SR_OK && search->later - search->revision > 1) {
+    while (search->later - search->revision > 1) {
         int64_t middle = search->revision + (search->later - search->revision) / 2;
         struct sr_version found;
-        status = probe(view, middle, &work, &found, err);
+        int status = probe(view, middle, &work, &found, err);
+        if (status != SR_NOT_FOUND) {
+            SR_TRY(status);
+        }
         if (status == SR_OK && found.time_ms <= search->time_ms) {
             search->revision = found.mod_revision;
         } else {
             search->later = middle;
         }
-        status = status == SR_NOT_FOUND ? SR_OK : status;
-        status = status == SR_OK && work.left == 0 ? SR_AGAIN : status;
+        if (work.left == 0) {
+            return SR_AGAIN;
+        }
     }
-    return status;
+    return SR_OK;
 }
 
 uint64_t sr_commit_time_of(struct sr_store *store, int64_t revision)

@@ -61,25 +61,25 @@ static int pack_version(struct page *page, struct sr_bytes key, const struct sr_
 {
     struct sr_buf *body = page->body;
     bool with_value = page->request->with_values && !version->tombstone;
+    page->left--;
+    if (with_value) {
+        sr_work_spend_value(&page->work, version);
+    }
     size_t content = sr_response_begin(body, SR_RESPONSE_BYTES(RESPONSE_VERSIONS));
-    int status = sr_response_key_value(body, SR_RESPONSE_BYTES(VERSION_KV), page->view, key,
-                                       version, with_value, err);
+    SR_TRY(sr_response_key_value(body, SR_RESPONSE_BYTES(VERSION_KV), page->view, key, version,
+                                 with_value, err));
 
-    if (status == SR_OK && body->size == content) { /* erased since the view was opened */
-        status = SR_NOT_FOUND;
+    if (body->size == content) { /* erased since the view was opened */
+        return SR_NOT_FOUND;
     }
     sr_response_number(body, SR_RESPONSE_NUMBER(VERSION_DELETED), version->tombstone);
     sr_response_number(body, SR_RESPONSE_NUMBER(VERSION_TIME_MS), (int64_t)version->time_ms);
     sr_response_number(body, SR_RESPONSE_NUMBER(VERSION_SIZE), plain_size_of(version));
-    if (status == SR_OK && page->shows_authors) {
-        status = sr_author_pack(page->view, version->mod_revision, &page->work, body, err);
+    if (page->shows_authors) {
+        SR_TRY(sr_author_pack(page->view, version->mod_revision, &page->work, body, err));
     }
     sr_response_end(body, content);
-    if (with_value) {
-        sr_work_spend_value(&page->work, version);
-    }
-    page->left--;
-    return status;
+    return SR_OK;
 }
 
 /* Whether the deletion @tombstone may be listed. SR_NOT_FOUND: it may not. */
@@ -96,6 +96,15 @@ static int check_deletion(struct page *page, struct sr_bytes key,
     return sr_view_check_erased(view, key, &deleted, deleted.mod_revision, &page->work, err);
 }
 
+static int find_version(struct page *page, struct sr_bytes key, int64_t revision,
+                        struct sr_view *view, struct sr_version *version, struct sr_err *err)
+{
+    SR_TRY(sr_view_get_any(view, key, revision, version, err));
+    return version->tombstone
+               ? check_deletion(page, key, version, err)
+               : sr_view_check_erased(view, key, version, version->mod_revision, &page->work, err);
+}
+
 /* Lists the versions of @key up to @revision. SR_AGAIN: the page is full. */
 static int list_key(struct page *page, struct sr_bytes key, int64_t revision, struct sr_err *err)
 {
@@ -105,19 +114,13 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
     while (status == SR_OK && revision > 0 && revision >= sr_view_compact_revision(view)) {
         struct sr_version version;
         size_t size = page->body->size;
-        status = sr_view_get_any(view, key, revision, &version, err);
-        if (status == SR_OK) {
-            status = version.tombstone
-                         ? check_deletion(page, key, &version, err)
-                         : sr_view_check_erased(view, key, &version, version.mod_revision,
-                                                &page->work, err);
-        }
+        status = find_version(page, key, revision, view, &version, err);
         if (status == SR_OK && (page->left == 0 || page->work.left == 0)) {
             return end_page(page, key, revision);
         }
         if (status == SR_OK) {
-            status = pack_version(page, key, &version, err);
             revision = version.mod_revision - 1;
+            status = pack_version(page, key, &version, err);
             sr_work_spend_key(&page->work, key);
         }
         page->body->size = status == SR_OK ? page->body->size : size;
@@ -130,29 +133,42 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
 static int list_keys(struct page *page, const struct sr_interval *interval,
                      const struct sr_bytes *after, struct sr_err *err)
 {
-    struct sr_scan *scan = NULL;
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     struct sr_work work = {.left = SR_READ_BATCH_KEYS};
-    int status = sr_scan_open(page->view, interval, page->revision, after, &scan, err);
+    SR_TRY(sr_scan_open(page->view, interval, page->revision, after, &scan, err));
 
-    if (status == SR_OK) {
-        sr_scan_include_deleted(scan);
-    }
-    while (status == SR_OK) {
+    sr_scan_include_deleted(scan);
+    for (;;) {
         struct sr_bytes key;
         struct sr_version version;
-        status = sr_scan_step(scan, &work, &key, &version, err);
-        status = status == SR_OK      ? list_key(page, key, page->revision, err)
-                 : status == SR_AGAIN ? end_page(page, sr_scan_position(scan), 0)
-                                      : status;
+        int status = sr_scan_step(scan, &work, &key, &version, err);
+        if (status == SR_AGAIN) {
+            return end_page(page, sr_scan_position(scan), 0);
+        }
+        if (status == SR_NOT_FOUND) {
+            return SR_OK;
+        }
+        SR_TRY(status);
+        SR_TRY(list_key(page, key, page->revision, err));
     }
-    sr_scan_close(scan);
-    return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
 static int reject(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
 {
     *ret_error = error;
     return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
+}
+
+static int list_page(struct sr_interval *interval, bool resumes, struct page *page,
+                     int64_t revision, struct sr_bytes *key, struct sr_err *err)
+{
+    if (resumes || interval->end.size == 0) {
+        SR_TRY(list_key(page, *key, revision, err));
+    }
+    if (interval->end.size > 0 && !sr_interval_is_empty(interval)) {
+        SR_TRY(list_keys(page, interval, resumes ? key : NULL, err));
+    }
+    return SR_OK;
 }
 
 int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_view *view,
@@ -173,7 +189,6 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
     int64_t revision = resumes ? (int64_t)sr_read_u64(&token) : page.revision;
     uint32_t key_epoch = resumes ? sr_read_u32(&token) : 0;
     struct sr_bytes key = resumes ? sr_read_bytes(&token, sr_reader_left(&token)) : interval.begin;
-    int status = SR_OK;
 
     /* Only the interval is authorized, so the token's key must be in it. */
     if (resumes && (token.failed || page.revision < 1 || page.revision > sr_view_revision(view) ||
@@ -188,12 +203,7 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
         page.guard.key_epoch = key_epoch;
         page.guard.first_page = page.revision;
     }
-    if (resumes || interval.end.size == 0) {
-        status = list_key(&page, key, revision, err);
-    }
-    if (status == SR_OK && interval.end.size > 0 && !sr_interval_is_empty(&interval)) {
-        status = list_keys(&page, &interval, resumes ? &key : NULL, err);
-    }
+    int status = list_page(&interval, resumes, &page, revision, &key, err);
     status = page.guard.is_disturbed ? reject(SR_API_READ_ERASED, ret_error, err) : status;
     sr_view_guard(view, NULL);
     sr_read_guard_reset(&page.guard);

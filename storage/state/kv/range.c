@@ -284,21 +284,26 @@ static bool needs_only_count(const struct sr_range *range, const struct sr_view 
            !sr_view_is_writer(view);
 }
 
+static int add_candidates(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                          struct sr_scan *scan, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    while (!needs_only_count(range, view)) {
+        struct sr_bytes key;
+        struct sr_version version;
+        SR_TRY(sr_scan_step(scan, work, &key, &version, err));
+        SR_TRY(add_candidate(range, view, key, &version, work, ret_error, err));
+    }
+    return SR_OK;
+}
+
 static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_work *work,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_bytes after = {range->last.data, range->last.size};
-    struct sr_scan *scan = NULL;
-    int status = sr_scan_open(view, &range->interval, range->revision,
-                              after.size > 0 ? &after : NULL, &scan, err);
-    while (status == SR_OK && !needs_only_count(range, view)) {
-        struct sr_bytes key;
-        struct sr_version version;
-        status = sr_scan_step(scan, work, &key, &version, err);
-        if (status == SR_OK) {
-            status = add_candidate(range, view, key, &version, work, ret_error, err);
-        }
-    }
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_TRY(sr_scan_open(view, &range->interval, range->revision, after.size > 0 ? &after : NULL,
+                        &scan, err));
+    int status = add_candidates(range, view, work, scan, ret_error, err);
     if (status == SR_OK) {
         range->phase = PHASE_COUNT;
         range->counter =
@@ -309,7 +314,6 @@ static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_wo
         sr_buf_clear(&range->last);
         sr_buf_append(&range->last, position.data, position.size);
     }
-    sr_scan_close(scan);
     if (status == SR_NOT_FOUND) {
         range->phase = range->sorter != NULL ? PHASE_FILL : PHASE_DONE;
         return SR_OK;
@@ -329,11 +333,9 @@ static int scan(struct sr_range *range, struct sr_view *view, struct sr_work *wo
     if (range->interval.end.size == 0) {
         status = sr_range_get(view, range->interval.begin, range->revision, &version, err);
     }
-    if (status == SR_OK) {
-        status = add_candidate(range, view, range->interval.begin, &version, work, ret_error, err);
-    }
-    if (status != SR_OK && status != SR_NOT_FOUND) {
-        return status;
+    if (status != SR_NOT_FOUND) {
+        SR_TRY(status);
+        SR_TRY(add_candidate(range, view, range->interval.begin, &version, work, ret_error, err));
     }
     range->phase = range->sorter != NULL ? PHASE_FILL : PHASE_DONE;
     return SR_OK;

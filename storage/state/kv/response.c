@@ -127,15 +127,26 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
 static int put_decoded(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
                        struct sr_version version, struct sr_err *err)
 {
-    struct sr_buf value = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
     int status = sr_view_response_value(view, key, &version, &value, err);
-    if (status == SR_OK) {
-        version.value_size = (uint32_t)value.size;
-        status = sr_response_known_value(buf, tag, view, key, &version,
-                                         (struct sr_bytes){value.data, value.size}, err);
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
     }
-    sr_buf_wipe(&value);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    SR_TRY(status);
+    version.value_size = (uint32_t)value.size;
+    return sr_response_known_value(buf, tag, view, key, &version,
+                                   (struct sr_bytes){value.data, value.size}, err);
+}
+
+static int put_value(struct sr_buf *buf, struct sr_view *view, struct sr_bytes key,
+                     const struct sr_version *version, struct sr_err *err)
+{
+    size_t before = buf->size;
+    SR_TRY(sr_view_value(view, key, version, buf, err));
+    if (buf->size - before != version->value_size) {
+        return sr_err_set(err, SR_CORRUPT, "value size does not match its header");
+    }
+    return SR_OK;
 }
 
 int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
@@ -148,11 +159,7 @@ int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
     size_t begin = buf->size;
     put_until_value(buf, tag, key, version, with_value);
     if (with_value && version->value_size > 0) {
-        size_t before = buf->size;
-        int status = sr_view_value(view, key, version, buf, err);
-        if (status == SR_OK && buf->size - before != version->value_size) {
-            status = sr_err_set(err, SR_CORRUPT, "value size does not match its header");
-        }
+        int status = put_value(buf, view, key, version, err);
         if (status != SR_OK) {
             buf->size = begin;
             return status;

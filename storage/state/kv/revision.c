@@ -282,11 +282,9 @@ int sr_change_delete_range(struct sr_change *change,
     if (interval.end.size == 0) {
         struct sr_version version;
         int status = sr_range_get(change->view, interval.begin, INT64_MAX, &version, err);
-        if (status == SR_OK) {
-            status = delete_one(change, interval.begin, &version, request->prev_kv, reply, err);
-        }
         if (status != SR_NOT_FOUND) {
             SR_TRY(status);
+            SR_TRY(delete_one(change, interval.begin, &version, request->prev_kv, reply, err));
         }
     } else if (!sr_interval_is_empty(&interval)) {
         SR_TRY(delete_interval(change, &interval, request->prev_kv, reply, err));

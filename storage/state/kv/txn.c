@@ -231,41 +231,45 @@ static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct 
     return SR_OK;
 }
 
+static void run_close(struct run *run)
+{
+    sr_txn_path_close(&run->path);
+}
+
 int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *request,
                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
-    struct run run = {.change = change, .reply = reply};
+    SR_AUTO(run_close) struct run run = {.change = change, .reply = reply};
     int status = sr_txn_path_decide(&run.path, request, change->view, change->read_revision,
                                     &change->cost->work, err);
     enum sr_api_error error = sr_cost_error(change->cost);
-    status = status == SR_AGAIN ? SR_OK : status;
-    if (status == SR_OK && error == SR_API_NONE) {
-        run.path.offset = 0;
-        status =
-            check_all(&run, request, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT, &error, err);
+    if (status != SR_AGAIN) {
+        SR_TRY(status);
     }
-    if (status == SR_OK && error == SR_API_NONE) {
+    if (error == SR_API_NONE) {
         run.path.offset = 0;
-        status =
-            check_all(&run, request, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE, &error, err);
+        SR_TRY(
+            check_all(&run, request, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT, &error, err));
     }
-    if (status == SR_OK && error == SR_API_NONE) {
+    if (error == SR_API_NONE) {
+        run.path.offset = 0;
+        SR_TRY(
+            check_all(&run, request, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE, &error, err));
+    }
+    if (error == SR_API_NONE) {
         struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
         run.path.offset = 0;
-        status = charge_all(&run, request, &sizes, err);
+        SR_TRY(charge_all(&run, request, &sizes, err));
         error = sr_cost_error(change->cost);
     }
-    if (status == SR_OK && error == SR_API_NONE) {
+    if (error == SR_API_NONE) {
         run.path.offset = 0;
-        status = execute(&run, request, err);
+        SR_TRY(execute(&run, request, err));
     }
-    if (status == SR_OK && error == SR_API_NONE && change->touched != NULL) {
+    if (error == SR_API_NONE && change->touched != NULL) {
         struct sr_reader path = sr_reader_of(run.path.taken.data, run.path.taken.size);
         sr_audit_keys_of_txn(change->touched, request, &path);
     }
-    if (status == SR_OK) {
-        *ret_error = error;
-    }
-    sr_txn_path_close(&run.path);
-    return status;
+    *ret_error = error;
+    return SR_OK;
 }

@@ -150,16 +150,22 @@ static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr
     return SR_OK;
 }
 
+static int decide_and_read(struct sr_txn_read *read, struct sr_view *view, struct sr_work *work,
+                           enum sr_api_error *ret_error, struct sr_err *err)
+{
+    if (!read->decided) {
+        SR_TRY(decide(read, view, work, ret_error, err));
+    }
+    return read_ranges(read, view, work, ret_error, err);
+}
+
 int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work_max,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_work work = {.left = work_max};
-    int status = start_or_restart(read, view, ret_error, err);
+    SR_TRY(start_or_restart(read, view, ret_error, err));
     sr_view_guard(view, &read->guard);
-    if (status == SR_OK && !read->decided) {
-        status = decide(read, view, &work, ret_error, err);
-    }
-    status = status == SR_OK ? read_ranges(read, view, &work, ret_error, err) : status;
+    int status = decide_and_read(read, view, &work, ret_error, err);
     sr_view_guard(view, NULL);
     SR_TRY(status);
     return read->guard.is_disturbed ? SR_AGAIN : SR_OK;

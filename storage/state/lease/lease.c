@@ -72,48 +72,46 @@ static bool chunks_of(struct sr_bytes key, struct sr_buf *end, struct sr_interva
 static int remove_lease(struct sr_change *change, const struct sr_lease *lease,
                         const struct sr_bytes *keys, size_t count, struct sr_err *err)
 {
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     struct sr_interval chunks;
     size_t affordable = 0;
-    int status = SR_OK;
-    while (status == SR_OK && affordable < count && change->cost->work.left > 0) {
+    while (affordable < count && change->cost->work.left > 0) {
         if (chunks_of(keys[affordable], &end, &chunks)) {
-            status = sr_cost_delete(change->cost, &chunks, false, err);
+            SR_TRY(sr_cost_delete(change->cost, &chunks, false, err));
         }
         affordable += change->cost->work.left > 0;
     }
-    if (status == SR_OK && sr_cost_error(change->cost) != SR_API_ENTRY_FULL &&
-        (status = hash_lease(change, lease, true, err)) == SR_OK) {
-        status = sr_change_delete_keys(change, keys, count, err);
-        for (size_t i = 0; status == SR_OK && i < affordable; i++) {
-            if (chunks_of(keys[i], &end, &chunks)) {
-                status = sr_change_delete_interval(change, &chunks, err);
-            }
-        }
-        sr_lease_remove(change->store, lease->id);
+    if (sr_cost_error(change->cost) == SR_API_ENTRY_FULL) {
+        return SR_OK;
     }
-    sr_buf_close(&end);
-    return status;
+    SR_TRY(hash_lease(change, lease, true, err));
+    SR_TRY(sr_change_delete_keys(change, keys, count, err));
+    for (size_t i = 0; i < affordable; i++) {
+        if (chunks_of(keys[i], &end, &chunks)) {
+            SR_TRY(sr_change_delete_interval(change, &chunks, err));
+        }
+    }
+    sr_lease_remove(change->store, lease->id);
+    return SR_OK;
 }
 
 static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
                         struct sr_counter *revoked, enum sr_api_error *ret_error,
                         struct sr_err *err)
 {
-    struct sr_lease_search search = {.lease = lease->id};
+    SR_AUTO(sr_lease_search_close) struct sr_lease_search search = {.lease = lease->id};
     struct sr_lease_summary *summary = NULL;
-    int status = sr_lease_summarize(change->view, lease->id, &summary, err);
+    SR_TRY(sr_lease_summarize(change->view, lease->id, &summary, err));
     sr_cost_lease(change->cost, summary, SR_LEASE_REVOKE);
-    if (status == SR_OK && sr_cost_error(change->cost) != SR_API_ENTRY_FULL &&
-        (status = sr_lease_search_step(&search, change->view, SIZE_MAX, err)) == SR_OK) {
+    int status = SR_OK;
+    if (sr_cost_error(change->cost) != SR_API_ENTRY_FULL) {
+        SR_TRY(sr_lease_search_step(&search, change->view, SIZE_MAX, err));
         size_t count = 0;
-        struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
+        SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
         change->view->shows_hidden = true; /* an upload expires in a grace period too */
         status = remove_lease(change, lease, keys, count, err);
         change->view->shows_hidden = false;
-        sr_free(keys);
     }
-    sr_lease_search_close(&search);
     *ret_error = sr_cost_error(change->cost) == SR_API_ENTRY_FULL ? SR_API_ENTRY_FULL : SR_API_NONE;
     sr_count(revoked, *ret_error == SR_API_NONE);
     return status;

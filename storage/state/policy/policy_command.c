@@ -233,24 +233,25 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
 static int apply_init(struct step *step, const Strongroom__V1__PolicyApplyRequest *request)
 {
     struct sr_audit_context *audit = &step->store->apply_context->audit;
-    int status = SR_OK;
     if (step->next.epoch > 0 && sr_policy_needs_init(step->store, &step->next)) {
         inherit_actions(&step->next, step->command->wall_ms);
     }
     if (step->next.version == 0) {
-        status = load(step, request->settings, request->n_settings) ? replace_policy(step) : SR_OK;
-        if (status == SR_OK && step->error == SR_API_NONE) {
-            status = describe_version(step, "policy.init");
+        if (load(step, request->settings, request->n_settings)) {
+            SR_TRY(replace_policy(step));
+        }
+        if (step->error == SR_API_NONE) {
+            SR_TRY(describe_version(step, "policy.init"));
         }
     } else {
         if (sr_policy_needs_init(step->store, &step->next)) {
-            status = sr_policy_apply_effects(step->change, step->command, step->current,
-                                             step->current, step->err);
+            SR_TRY(sr_policy_apply_effects(step->change, step->command, step->current,
+                                           step->current, step->err));
         }
         audit->skip_entry = true;
     }
     step->next.cluster_id = step->store->options.cluster_id;
-    return status;
+    return SR_OK;
 }
 
 static bool is_same_policy(const struct step *step, const Strongroom__V1__PendingAction *action)
@@ -295,17 +296,18 @@ static int apply_policy(struct step *step, const Strongroom__V1__PolicyApplyRequ
         return SR_OK;
     }
     remove_action(step, earlier);
-    int status = SR_OK;
     if (order == SR_POLICY_WEAKER && step->current->erasure.grace_period_ms > 0) {
-        status = request_policy(step);
+        SR_TRY(request_policy(step));
     } else {
-        status = order != SR_POLICY_SAME ? replace_policy(step) : SR_OK;
-        status = status == SR_OK ? describe_version(step, "policy.apply") : status;
+        if (order != SR_POLICY_SAME) {
+            SR_TRY(replace_policy(step));
+        }
+        SR_TRY(describe_version(step, "policy.apply"));
     }
     if (earlier != NULL) {
         sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
     }
-    return status;
+    return SR_OK;
 }
 
 static int decide(struct step *step, const Strongroom__V1__PendingActionRequest *request,
@@ -357,17 +359,17 @@ static int apply_elapse(struct step *step, uint64_t elapsed_ms)
         action->is_counting = true;
         due = due == NULL && action->elapsed_ms == action->grace_period_ms ? action : due;
     }
-    int status = advance_erasures(step, elapsed_ms);
+    SR_TRY(advance_erasures(step, elapsed_ms));
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     audit->skip_entry = due == NULL;
-    if (status == SR_OK && due != NULL) {
-        status = carry_out(step, due, "pending.expire");
+    if (due != NULL) {
+        SR_TRY(carry_out(step, due, "pending.expire"));
     }
     if (due != NULL && step->error != SR_API_NONE) { /* it would fail again, so it is dropped */
         sr_audit_detail(&audit->description, "failed", "%s", sr_audit_outcome(step->error));
         step->error = SR_API_NONE;
     }
-    return status;
+    return SR_OK;
 }
 
 /* Removes the oldest of the @count @ids of the CA that has the most, until SR_REVOKED_MAX remain.

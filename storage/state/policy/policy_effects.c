@@ -139,13 +139,15 @@ int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command 
     struct sr_audit_context *audit = &store->apply_context->audit;
     bool was_audited = audit->is_enabled;
     /* Auditing starts before the other parts, and ends after them. */
-    int status = to->audit.enabled ? set_audit(store, *command, from, to, err) : SR_OK;
-    status = status == SR_OK ? add_patterns(change, *command, to, err) : status;
-    status = status == SR_OK ? set_login_rules(store, *command, to, err) : status;
-    if (status == SR_OK && !to->audit.enabled) {
-        status = set_audit(store, *command, from, to, err);
+    if (to->audit.enabled) {
+        SR_TRY(set_audit(store, *command, from, to, err));
+    }
+    SR_TRY(add_patterns(change, *command, to, err));
+    SR_TRY(set_login_rules(store, *command, to, err));
+    if (!to->audit.enabled) {
+        SR_TRY(set_audit(store, *command, from, to, err));
     }
     sr_audit_before(store);
     audit->is_enabled |= was_audited;
-    return status;
+    return SR_OK;
 }

@@ -109,11 +109,11 @@ static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr
         return SR_OK;
     }
     int status = sr_view_get(events->view, events->key, before, &previous, err);
-    if (status == SR_OK) {
-        status =
-            sr_response_key_value(buf, SR_RESPONSE_BYTES(EVENT_PREV_KV), events->view, events->key,
-                                  &previous, !sr_key_is_blob_chunk(events->key), err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
     }
+    status = sr_response_key_value(buf, SR_RESPONSE_BYTES(EVENT_PREV_KV), events->view, events->key,
+                                   &previous, !sr_key_is_blob_chunk(events->key), err);
     return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
 }
 
