@@ -27,8 +27,7 @@
     X(KEY, "wrong or unusable key")    /* master key or keyring mismatch: stop */                  \
     X(FORMAT, "unknown format")        /* from a newer version or other software */                \
     X(CRYPTO, "cryptographic failure") /* the crypto library failed: stop */                       \
-    X(INTERNAL, "internal error")      /* a bug, detected before it did harm */                    \
-    X(DONE, "done")                    /* not an error: an iterator or a stream has no more items */
+    X(INTERNAL, "internal error")      /* a bug, detected before it did harm */
 
 enum sr_status {
 #define X(name, text) SR_##name,

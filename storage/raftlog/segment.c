@@ -48,8 +48,8 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
     return status;
 }
 
-static int fill_and_sync(struct sr_raftlog *log, uint64_t size, char name[SR_RAFTLOG_NAME_BYTES],
-                         int fd, struct sr_err *err)
+static int fill_and_sync(struct sr_raftlog *log, int fd, const char *name, uint64_t size,
+                         struct sr_err *err)
 {
     SR_TRY(fill_with_zeros(log, fd, size, err));
     SR_TRY(sr_raftlog_sync_file(log, fd, name, err));
@@ -69,7 +69,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
     }
     sr_raftlog_make_direct(log, fd);
-    status = fill_and_sync(log, size, name, fd, err);
+    status = fill_and_sync(log, fd, name, size, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "create segment %s", name);
         close(fd);
@@ -177,12 +177,11 @@ static int take_segment(struct sr_raftlog *log, uint64_t size, int *ret_fd, uint
     return sr_raftlog_segment_create(log, number, size, ret_fd, err);
 }
 
-static int start_next(struct sr_raftlog *log, bool fresh, uint64_t *size, uint64_t min_size,
-                      struct sr_err *err)
+static int start_next(struct sr_raftlog *log, uint64_t size, bool fresh, struct sr_err *err)
 {
     int fd = -1;
-    SR_TRY(take_segment(log, *size > min_size ? *size : min_size, &fd, size, err));
-    int status = sr_raftlog_segment_start(log, next_number(log), *size, fd, fresh, err);
+    SR_TRY(take_segment(log, size, &fd, &size, err));
+    int status = sr_raftlog_segment_start(log, next_number(log), size, fd, fresh, err);
     if (status != SR_OK) {
         close(fd);
     }
@@ -196,7 +195,7 @@ int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, 
 
     sr_raftlog_set_urgent(log, true);
     sr_raftlog_lock(&log->prepare_mutex);
-    int status = start_next(log, fresh, &size, min_size, err);
+    int status = start_next(log, size > min_size ? size : min_size, fresh, err);
     sr_raftlog_unlock(&log->prepare_mutex);
     return status;
 }

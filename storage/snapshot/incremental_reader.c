@@ -112,10 +112,11 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     return SR_OK;
 }
 
-static int pin_and_load(struct sr_store *store, struct sr_incremental_bounds bounds,
-                        struct sr_incremental_reader *reader, struct sr_incremental_info *info,
+static int pin_and_load(struct sr_incremental_reader *reader, struct sr_incremental_bounds bounds,
                         struct sr_err *err)
 {
+    struct sr_store *store = reader->store;
+    const struct sr_incremental_info *info = &reader->info;
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_pin_begin(store, &reader->pin, err));
     reader->pinned = true;
@@ -136,7 +137,7 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
     reader->audit_after = bounds.audit_since;
     reader->cluster_id = store->options.cluster_id;
     info->since = bounds.since > 0 ? bounds.since : 0;
-    int status = pin_and_load(store, bounds, reader, info, err);
+    int status = pin_and_load(reader, bounds, err);
     if (status != SR_OK) {
         sr_incremental_reader_close(reader);
         status = sr_err_prefix(err, "read incremental backup since revision %lld",
@@ -190,7 +191,7 @@ static bool follows(const struct sr_snapshot_position *position, const struct sr
 
 /* Add the event that was read. SR_NOT_FOUND: the chunk ends before it. */
 static int add_event(struct sr_incremental_reader *reader, const struct sr_event *event,
-                     const struct sr_buf *plain, struct sr_snapshot_position *after,
+                     const struct sr_buf *plain, struct sr_snapshot_position *after, bool *ret_full,
                      struct sr_err *err)
 {
     struct sr_snapshot_version version = {.version = event->version,
@@ -204,17 +205,17 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
     }
     if (reader->chunk.size > 1 &&
         reader->chunk.size + sr_snapshot_version_bytes(&version) > SR_SNAPSHOT_CHUNK_FILL) {
-        return SR_NOT_FOUND;
+        *ret_full = true;
+        return SR_OK;
     }
     sr_snapshot_version_pack(&version, &reader->chunk);
     after->revision = event->version.mod_revision;
     after->sub = event->version.sub + 1;
     after->versions++;
-    int status = SR_OK;
-    return status;
+    return SR_OK;
 }
 
-/* Continue the chunk with one view. SR_NOT_FOUND: it is complete. */
+/* Continues the chunk with versions. SR_AGAIN: it is incomplete. */
 static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *view,
                          struct sr_snapshot_position *after, struct sr_err *err)
 {
@@ -226,22 +227,23 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
     if (reader->chunk.size == 0) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
     }
-    for (unsigned i = 0; i < BATCH_EVENTS; i++) {
+    bool is_full = false;
+    for (unsigned i = 0; i < BATCH_EVENTS && !is_full; i++) {
         int status = sr_event_read(&events, after->revision, after->sub, &event, err);
         reader->exhausted =
             status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last);
         if (reader->exhausted) {
             return after->revision == last && after->sub > 0
-                       ? SR_DONE
+                       ? SR_OK
                        : sr_err_set(err, SR_REJECTED, "revision %lld is missing", (long long)last);
         }
         SR_TRY(status);
-        SR_TRY(add_event(reader, &event, &events.plain, after, err));
+        SR_TRY(add_event(reader, &event, &events.plain, after, &is_full, err));
     }
-    return SR_OK;
+    return is_full ? SR_OK : SR_AGAIN;
 }
 
-/* Fill the chunk with versions. SR_NOT_FOUND: it is complete. */
+/* Continues the chunk with one view. SR_AGAIN: it is incomplete. */
 static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
@@ -255,8 +257,7 @@ static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_p
     }
     if (reader->step == STEP_AUDIT) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
-        SR_TRY(sr_audit_read(view, &reader->info.audit, &reader->audit_after, &reader->chunk, err));
-        return SR_NOT_FOUND;
+        return sr_audit_read(view, &reader->info.audit, &reader->audit_after, &reader->chunk, err);
     }
     if (reader->step == STEP_REQUESTS) {
         uint64_t first = after->request;
@@ -264,7 +265,7 @@ static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_p
         SR_TRY(sr_snapshot_requests_add(store, view, &after->request, reader->request_end,
                                         &reader->chunk, err));
         after->requests += after->request - first;
-        return SR_NOT_FOUND;
+        return SR_OK;
     }
     return fill_versions(reader, view, after, err);
 }
@@ -304,10 +305,10 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
     case STEP_AUDIT:
     case STEP_VERSIONS:
     case STEP_REQUESTS:
-        while (status == SR_OK) {
+        do {
             status = fill_batch(reader, after, err);
-        }
-        return status == SR_NOT_FOUND ? SR_OK : status;
+        } while (status == SR_AGAIN);
+        return status;
     default:
         sr_snapshot_trailer_pack(after, &reader->chunk);
         return SR_OK;
@@ -354,6 +355,14 @@ static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_p
     }
 }
 
+static int read_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
+                      struct sr_bytes *ret, struct sr_err *err)
+{
+    SR_TRY(fill_chunk(reader, after, err));
+    *ret = (struct sr_bytes){reader->chunk.data, reader->chunk.size};
+    return sr_snapshot_content_add(after->content, after->chunk, *ret, err);
+}
+
 /* An I/O or authentication error fails the entire store. */
 static int report_failure(struct sr_incremental_reader *reader, struct sr_err *local,
                           struct sr_err *err)
@@ -369,17 +378,11 @@ int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_s
 {
     struct sr_snapshot_position after = reader->position;
     struct sr_err local = {0};
-    int status;
 
     if (reader->step == STEP_END) {
         return SR_NOT_FOUND;
     }
-    status = fill_chunk(reader, &after, &local);
-    if (status == SR_OK) {
-        ret->data = (struct sr_bytes){reader->chunk.data, reader->chunk.size};
-        status = sr_snapshot_content_add(after.content, after.chunk, ret->data, &local);
-    }
-    if (status != SR_OK) {
+    if (read_chunk(reader, &after, &ret->data, &local) != SR_OK) {
         (void)sr_err_prefix(&local, "read incremental backup: chunk %llu",
                             (unsigned long long)after.chunk);
         return report_failure(reader, &local, err);

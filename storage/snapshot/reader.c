@@ -218,7 +218,6 @@ static uint64_t audit_before(const struct sr_snapshot_reader *reader,
            reader->request_count;
 }
 
-/* SR_NOT_FOUND: the chunk is complete. */
 static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
                       struct sr_snapshot_position *after, struct sr_err *err)
 {
@@ -228,8 +227,7 @@ static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
     sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
     int status = sr_audit_read(view, &reader->state.audit, &last, &reader->chunk, err);
     after->request += last - before;
-    SR_TRY(status);
-    return SR_NOT_FOUND;
+    return status;
 }
 
 /* Whether a compaction up to the point would remove @version. */
@@ -270,10 +268,10 @@ static bool ends_before(const struct sr_snapshot_reader *reader,
            (version->version.mod_revision != last && size > SR_SNAPSHOT_CHUNK_FILL / 4 * 3);
 }
 
-/* Add the event that was read, unless it is superseded. SR_NOT_FOUND: the chunk ends before it. */
+/* Adds @event unless it is superseded. Sets @ret_full instead if the chunk ends before it. */
 static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
                      const struct sr_event *event, const struct sr_buf *plain,
-                     struct sr_snapshot_position *after, struct sr_err *err)
+                     struct sr_snapshot_position *after, bool *ret_full, struct sr_err *err)
 {
     struct sr_snapshot_version version = {.version = event->version,
                                           .key = event->key,
@@ -282,7 +280,8 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
     SR_TRY(is_superseded(reader, view, version.key, &event->version, &superseded, err));
     if (!superseded) {
         if (ends_before(reader, &version, reader->last)) {
-            return SR_NOT_FOUND;
+            *ret_full = true;
+            return SR_OK;
         }
         sr_snapshot_version_pack(&version, &reader->chunk);
         reader->last = event->version.mod_revision;
@@ -293,7 +292,7 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
     return SR_OK;
 }
 
-/* Continue the chunk with one view. SR_NOT_FOUND: it is complete. */
+/* Continues the chunk with versions. SR_AGAIN: it is incomplete. */
 static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view,
                          struct sr_snapshot_position *after, struct sr_err *err)
 {
@@ -301,16 +300,17 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
     struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
     struct sr_event event;
 
-    for (unsigned i = 0; i < BATCH_EVENTS; i++) {
+    bool is_full = false;
+    for (unsigned i = 0; i < BATCH_EVENTS && !is_full; i++) {
         int status = sr_event_read(&events, after->revision, after->sub, &event, err);
         if (status == SR_NOT_FOUND ||
             (status == SR_OK && event.version.mod_revision > reader->state.revision)) {
-            return SR_DONE;
+            return SR_OK;
         }
         SR_TRY(status);
-        SR_TRY(add_event(reader, view, &event, &events.plain, after, err));
+        SR_TRY(add_event(reader, view, &event, &events.plain, after, &is_full, err));
     }
-    return SR_OK;
+    return is_full ? SR_OK : SR_AGAIN;
 }
 
 static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err)
@@ -322,7 +322,7 @@ static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err
                : SR_OK;
 }
 
-/* Fill the chunk with versions. SR_NOT_FOUND: it is complete. */
+/* Continues the chunk with one view. SR_AGAIN: it is incomplete. */
 static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
@@ -331,32 +331,15 @@ static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(check_pin(reader, err));
     if (after->requests < reader->request_count) {
-        SR_TRY(fill_requests(reader, view, after, err));
-        return SR_NOT_FOUND;
+        return fill_requests(reader, view, after, err);
     }
     if (audit_before(reader, after) < reader->state.audit.head.number) {
-        SR_TRY(fill_audit(reader, view, after, err));
-    } else {
-        if (reader->chunk.size == 0) {
-            sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
-        }
-        SR_TRY(fill_versions(reader, view, after, err));
+        return fill_audit(reader, view, after, err);
     }
-    return SR_OK;
-}
-
-/* The keys of subjects follow the leases. SR_NOT_FOUND: @chunk comes after them. */
-static int fill_subjects(struct sr_snapshot_reader *reader, uint64_t chunk, struct sr_err *err)
-{
-    struct sr_subjects_point point = reader->state.subjects;
-    uint64_t fragment =
-        chunk - 1 - sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease));
-    if (point.epoch == 0 || fragment > point.rows / SR_SUBJECT_CHUNK_ROWS) {
-        return SR_NOT_FOUND;
+    if (reader->chunk.size == 0) {
+        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
     }
-    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
-    return sr_subjects_pack(reader->store->subjects, point,
-                            (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS, &reader->chunk, err);
+    return fill_versions(reader, view, after, err);
 }
 
 static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
@@ -372,28 +355,39 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
         sr_buf_append(&reader->chunk, reader->header.data, reader->header.size);
         return SR_OK;
     }
-    if (after->chunk <= sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease))) {
+    uint64_t lease_chunks = sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease));
+    if (after->chunk <= lease_chunks) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&reader->leases, (after->chunk - 1) * SR_SNAPSHOT_LEASES_PER_CHUNK,
                                 &reader->chunk);
         return check_pin(reader, err);
     }
-    int keys = fill_subjects(reader, after->chunk, err);
-    if (keys != SR_NOT_FOUND) {
-        return keys;
+    struct sr_subjects_point point = reader->state.subjects;
+    uint64_t fragment =
+        after->chunk - 1 - lease_chunks; /* the keys of subjects follow the leases */
+    if (point.epoch > 0 && fragment <= point.rows / SR_SUBJECT_CHUNK_ROWS) {
+        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
+        return sr_subjects_pack(reader->store->subjects, point,
+                                (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS, &reader->chunk, err);
     }
-    while (status == SR_OK) {
+    do {
         status = fill_batch(reader, after, err);
-    }
-    if (status != SR_NOT_FOUND) {
-        return status;
-    }
+    } while (status == SR_AGAIN);
+    SR_TRY(status);
     if (reader->chunk.size == 1) { /* no more versions */
         sr_buf_clear(&reader->chunk);
         sr_snapshot_trailer_pack(after, &reader->chunk);
         after->revision = SR_SNAPSHOT_END;
     }
     return SR_OK;
+}
+
+static int read_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
+                      struct sr_bytes *ret, struct sr_err *err)
+{
+    SR_TRY(fill_chunk(reader, after, err));
+    *ret = (struct sr_bytes){reader->chunk.data, reader->chunk.size};
+    return sr_snapshot_content_add(after->content, after->chunk, *ret, err);
 }
 
 /* An I/O or authentication error fails the entire store. */
@@ -414,17 +408,11 @@ int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapsho
 {
     struct sr_snapshot_position after = reader->position;
     struct sr_err local = {0};
-    int status;
 
     if (after.revision == SR_SNAPSHOT_END) {
         return SR_NOT_FOUND;
     }
-    status = fill_chunk(reader, &after, &local);
-    if (status == SR_OK) {
-        ret->data = (struct sr_bytes){reader->chunk.data, reader->chunk.size};
-        status = sr_snapshot_content_add(after.content, after.chunk, ret->data, &local);
-    }
-    if (status != SR_OK) {
+    if (read_chunk(reader, &after, &ret->data, &local) != SR_OK) {
         (void)sr_err_prefix(&local, "read snapshot: chunk %llu", (unsigned long long)after.chunk);
         return report_failure(reader, &local, err);
     }

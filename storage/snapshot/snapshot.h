@@ -101,8 +101,7 @@ int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapsho
                             struct sr_err *err);
 void sr_snapshot_reader_close(
     struct sr_snapshot_reader *reader); /* before the store; accepts NULL */
-SR_DEFINE_AUTO_PTR(sr_snapshot_reader_close, 
-    struct sr_snapshot_reader *);
+SR_DEFINE_AUTO_PTR(sr_snapshot_reader_close, struct sr_snapshot_reader *);
 
 /* ---- Writer ---- */
 

@@ -316,9 +316,11 @@ static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct
     return worker->job.status;
 }
 
-static int submit_job(struct job *job, chunk_cb on_chunk, void *arg, struct detached *detached,
-                      struct worker *worker, struct sr_err *err)
+/* The caller holds the worker's mutex. */
+static int submit_job(struct detached *detached, struct job *job, chunk_cb on_chunk, void *arg,
+                      struct sr_err *err)
 {
+    struct worker *worker = detached->worker;
     if (!detached->has_thread) {
         detached->has_thread =
             sr_thread_start(&detached->thread, "sr-target", run_worker, worker) == 0;
@@ -344,7 +346,7 @@ static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_
     struct detached *detached = detached_of(target);
     struct worker *worker = detached->worker;
     pthread_mutex_lock(&worker->mutex);
-    int status = submit_job(job, on_chunk, arg, detached, worker, err);
+    int status = submit_job(detached, job, on_chunk, arg, err);
     atomic_store(&target->moved_bytes, atomic_load(&worker->inner->moved_bytes));
     pthread_mutex_unlock(&worker->mutex);
     return status;

@@ -238,7 +238,7 @@ static int file_put_begin(struct sr_target *target, const char *name,
     SR_TRY(join_path(target, incoming, put->incoming, err));
     put->fd = open(put->incoming, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (put->fd < 0) {
-        SR_TRY(sr_file_fail(err, "create a file"));
+        return sr_file_fail(err, "create a file");
     }
     sr_write_behind_begin(&put->behind, put->fd, 0, false);
     *ret = &SR_TAKE(put)->base;
@@ -330,7 +330,7 @@ static int file_put_finish(struct sr_target_put *base, struct sr_target_object *
     SR_TRY(check_canceled(base->target, err));
     SR_TRY(publish_file(put, err));
     if (fstat(put->fd, &info) != 0) {
-        SR_TRY(sr_file_fail(err, "stat the file"));
+        return sr_file_fail(err, "stat the file");
     }
     if ((uint64_t)info.st_size != base->size) {
         return sr_err_set(err, SR_CORRUPT, "size mismatch: %lld of %llu bytes stored",
@@ -373,7 +373,7 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
             continue;
         }
         if (got < 0) {
-            SR_TRY(sr_file_fail(err, "read"));
+            return sr_file_fail(err, "read");
         } else if (got == 0) {
             return sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
         } else {
@@ -400,7 +400,7 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
     int fd = openat(location.dir_fd, location.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
     close(location.dir_fd);
     if (fd < 0 || fstat(fd, &info) != 0) {
-        SR_TRY(sr_file_fail(err, "open"));
+        return sr_file_fail(err, "open");
     }
     SR_TRY(check_range(&info, offset, &size, err));
     return read_range(target, fd, offset, size, on_data, arg, err);

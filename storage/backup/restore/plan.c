@@ -202,13 +202,12 @@ static struct sr_plan_gap walk(struct sr_planner *planner)
 
 static int choose_steps(struct sr_planner *planner, struct sr_err *err)
 {
-    struct sr_plan_gap gap = {0};
     SR_TRY(sr_plan_list(planner, err));
     SR_TRY(open_full(planner, err));
     SR_TRY(sr_plan_choose_base(planner, err));
     SR_TRY(open_incrementals(planner, err));
     SR_TRY(check_incrementals(planner, err));
-    gap = walk(planner);
+    struct sr_plan_gap gap = walk(planner);
     SR_TRY(sr_plan_find_newest(planner, err));
     return sr_plan_check(planner, gap, err);
 }

@@ -229,7 +229,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     }
     SR_TRY(sr_pin_begin(store, &staged->pin, err));
     staged->pinned = true;
-    /* its entry precedes those of the deletions */
+    /* The entry of the origin precedes those of the deletions. */
     SR_TRY(sr_audit_record_origin(store, &staged->options.origin, err));
     SR_TRY(sweep_versions(&sweep, err));
     if (store->system_records[SR_SYSTEM_ERASURE] != NULL) {

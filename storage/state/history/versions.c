@@ -159,8 +159,8 @@ static int reject(enum sr_api_error error, enum sr_api_error *ret_error, struct 
     return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
 }
 
-static int list_page(struct sr_interval *interval, bool resumes, struct page *page,
-                     int64_t revision, struct sr_bytes *key, struct sr_err *err)
+static int list_page(struct page *page, const struct sr_interval *interval, bool resumes,
+                     const struct sr_bytes *key, int64_t revision, struct sr_err *err)
 {
     if (resumes || interval->end.size == 0) {
         SR_TRY(list_key(page, *key, revision, err));
@@ -203,7 +203,7 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
         page.guard.key_epoch = key_epoch;
         page.guard.first_page = page.revision;
     }
-    int status = list_page(&interval, resumes, &page, revision, &key, err);
+    int status = list_page(&page, &interval, resumes, &key, revision, err);
     status = page.guard.is_disturbed ? reject(SR_API_READ_ERASED, ret_error, err) : status;
     sr_view_guard(view, NULL);
     sr_read_guard_reset(&page.guard);
