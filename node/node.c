@@ -105,11 +105,8 @@ static int open_client_loops(struct sr_node *node, struct sr_err *err)
         .request_bytes_max = node->config->policy.client.max_request_bytes,
         .connections_max = sr_descriptors_for(node->config->client.max_connections),
     };
-    int status = sr_rpc_open(&options, &node->rpc, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "client port");
-    }
-    return status;
+    SR_TRY_PREFIX(sr_rpc_open(&options, &node->rpc, err), err, "client port");
+    return SR_OK;
 }
 
 static void start_snapshots(struct sr_node *node)
@@ -172,11 +169,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .arg = node,
     };
     sr_initial_members_to_options(config, members, &options);
-    int status = sr_consensus_start(&options, &node->consensus, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "consensus");
-        return status;
-    }
+    SR_TRY_PREFIX(sr_consensus_start(&options, &node->consensus, err), err, "consensus");
     sr_snapshots_set_consensus(node->snapshots, node->consensus);
     sr_join_server_set_consensus(node->join_server, node->consensus);
     return sr_datadir_mark_started(&node->dir, err);
@@ -253,11 +246,8 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
     options.unauthenticated_probes = node->config->admin.unauthenticated_probes;
     options.tls = tls.port == NULL ? NULL : &tls;
     sr_sealed_close_port();
-    int status = sr_admin_start(&options, &node->admin, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "admin port");
-    }
-    return status;
+    SR_TRY_PREFIX(sr_admin_start(&options, &node->admin, err), err, "admin port");
+    return SR_OK;
 }
 
 static int start_components(struct sr_node *node, struct sr_err *err)

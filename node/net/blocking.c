@@ -118,10 +118,8 @@ static int connect_fd(struct sr_blocking *blocking, const struct addrinfo *to, u
     setsockopt(blocking->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
     int failed = connect(blocking->fd, to->ai_addr, to->ai_addrlen) == 0 ? 0 : errno;
     if (failed == EINPROGRESS) {
-        int status = wait_for(blocking, POLLOUT, deadline_ms, err);
-        if (status != SR_OK) {
-            return sr_err_prefix(err, "connect to %s", blocking->address);
-        }
+        SR_TRY_PREFIX(wait_for(blocking, POLLOUT, deadline_ms, err), err, "connect to %s",
+                      blocking->address);
         socklen_t size = sizeof(failed);
         sr_check(getsockopt(blocking->fd, SOL_SOCKET, SO_ERROR, &failed, &size) == 0);
     }

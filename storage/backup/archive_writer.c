@@ -240,17 +240,14 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
     struct sr_snapshot_reader *reader = NULL;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_FULL};
     struct sr_snapshot_info info;
-    int status = sr_snapshot_reader_open_backup(store, cluster_of(store, options), &reader, err);
-
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "write an archive");
-    }
+    SR_TRY_PREFIX(sr_snapshot_reader_open_backup(store, cluster_of(store, options), &reader, err),
+                  err, "write an archive");
     sr_snapshot_reader_info(reader, &info);
     header.cluster_id = cluster_of(store, options);
     header.revision = info.revision;
     header.index = info.index;
     header.term = info.term;
-    status =
+    int status =
         write_archive(&(struct stream){reader, next_full_chunk}, &header, options, sink, ret, err);
     sr_snapshot_reader_close(reader);
     return status;
@@ -264,13 +261,10 @@ int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t 
     struct sr_incremental_reader *reader = NULL;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_INCREMENTAL};
     struct sr_incremental_info info;
-    int status = sr_incremental_reader_open(
-        store, (struct sr_incremental_bounds){since, until_max, options->audit_since}, &reader,
-        err);
-
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "write an archive");
-    }
+    SR_TRY_PREFIX(sr_incremental_reader_open(
+                      store, (struct sr_incremental_bounds){since, until_max, options->audit_since},
+                      &reader, err),
+                  err, "write an archive");
     sr_incremental_reader_info(reader, &info);
     header.cluster_id = cluster_of(store, options);
     sr_incremental_reader_set_cluster_id(reader, header.cluster_id);
@@ -278,8 +272,8 @@ int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t 
     header.revision = info.until;
     header.index = info.index;
     header.term = info.term;
-    status = write_archive(&(struct stream){reader, next_incremental_chunk}, &header, options, sink,
-                           ret, err);
+    int status = write_archive(&(struct stream){reader, next_incremental_chunk}, &header, options,
+                               sink, ret, err);
     sr_incremental_reader_close(reader);
     return status;
 }

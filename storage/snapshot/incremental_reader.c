@@ -189,7 +189,7 @@ static bool follows(const struct sr_snapshot_position *position, const struct sr
     return version->mod_revision == position->revision && version->sub == position->sub;
 }
 
-/* Add the event that was read. SR_NOT_FOUND: the chunk ends before it. */
+/* Adds @event. Sets @ret_full instead if the chunk ends before it. */
 static int add_event(struct sr_incremental_reader *reader, const struct sr_event *event,
                      const struct sr_buf *plain, struct sr_snapshot_position *after, bool *ret_full,
                      struct sr_err *err)

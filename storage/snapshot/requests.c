@@ -15,12 +15,11 @@ static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *numb
     uint8_t bytes[SR_REQUEST_KEY_BYTES];
     MDB_val key;
     MDB_val encrypted;
-    int status;
 
     while (*number < end && chunk->size < SR_SNAPSHOT_CHUNK_FILL) {
         sr_put_u64(bytes, *number);
         key = (MDB_val){sizeof(bytes), bytes};
-        status = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_KEY);
+        int status = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_KEY);
         if (status == MDB_NOTFOUND) {
             return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is missing",
                               (unsigned long long)*number);

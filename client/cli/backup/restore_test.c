@@ -104,12 +104,9 @@ static int upload_result(struct restore_test *restore_test,
     if (restore_test->no_upload) {
         return SR_OK;
     }
-    int status =
-        sr_restore_test_result_put(result, restore_test->source.targets[0], &restore_test->err);
-    if (status != SR_OK) {
-        sr_err_prefix(&restore_test->err, "upload the result to the target");
-        return status;
-    }
+    SR_TRY_PREFIX(
+        sr_restore_test_result_put(result, restore_test->source.targets[0], &restore_test->err),
+        &restore_test->err, "upload the result to the target");
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_test_result_name(result->body.cluster_id, result->body.sequence, name);
     output_result(NULL, "result         %s\n", name);

@@ -257,10 +257,7 @@ static int fetch_into(struct download *download, const char *part, const char *p
     if (download->fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", part);
     }
-    int status = keep_groups(download, err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "%s", part);
-    }
+    SR_TRY_PREFIX(keep_groups(download, err), err, "%s", part);
     if (download->offset < download->size) {
         sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
         SR_TRY(download_rest(download, err));

@@ -44,11 +44,7 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
                    struct sr_err *err)
 {
     struct sr_staged *staged;
-    int status = check_options(options, err);
-
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "stage an archive");
-    }
+    SR_TRY_PREFIX(check_options(options, err), err, "stage an archive");
     staged = sr_zalloc(sizeof(*staged));
     staged->options = *options;
     sr_buf_append(&staged->configuration, options->configuration.data, options->configuration.size);
@@ -63,8 +59,8 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
     if (staged->options.writer.staged_entries_max == 0) {
         staged->options.writer.staged_entries_max = STAGED_ENTRIES_MAX;
     }
-    status = sr_snapshot_writer_open_new_cluster(&staged->options.writer, &staged->new_cluster,
-                                                 &staged->writer, err);
+    int status = sr_snapshot_writer_open_new_cluster(&staged->options.writer, &staged->new_cluster,
+                                                     &staged->writer, err);
     if (status != SR_OK) {
         sr_staged_close(staged);
         return sr_err_prefix(err, "stage an archive");
@@ -151,11 +147,7 @@ static int check_continuity(const struct sr_staged *staged, const struct sr_arch
 int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
                     struct sr_err *err)
 {
-    int status = check_continuity(staged, header, err);
-
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "stage an archive");
-    }
+    SR_TRY_PREFIX(check_continuity(staged, header, err), err, "stage an archive");
     sr_archive_check_begin(&staged->check, header);
     staged->phase = header->kind == SR_ARCHIVE_FULL ? SR_STAGED_FULL : SR_STAGED_INCREMENTAL;
     staged->base = staged->state.revision;

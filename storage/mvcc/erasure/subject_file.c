@@ -220,10 +220,7 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
     }
     uint32_t first = ret->point.rows;
     ret->point = point;
-    int status = write_rows(store, ret, first, err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, NAME ".%" PRIu64, ret->number);
-    }
+    SR_TRY_PREFIX(write_rows(store, ret, first, err), err, NAME ".%" PRIu64, ret->number);
     sr_put_u32(packed, point.epoch);
     sr_put_u32(packed + 4, point.rows);
     sr_put_u64(packed + 8, ret->number);

@@ -18,10 +18,10 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
 {
     uint8_t key[SR_KEY_BYTES];
     char label[48];
-    int status;
 
     (void)snprintf(label, sizeof(label), "strongroom record %u", (unsigned)epoch);
-    status = sr_keyring_derive(lmdb->keyring, data_key_id, label, salt, SR_SALT_BYTES, key, err);
+    int status =
+        sr_keyring_derive(lmdb->keyring, data_key_id, label, salt, SR_SALT_BYTES, key, err);
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_KEY,
                           "epoch %u was encrypted with data key %u, which is not in the keyring",

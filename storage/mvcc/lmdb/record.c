@@ -81,12 +81,11 @@ int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
                           (long long)revision, encrypted->mv_size);
     }
     *ret_version = (struct sr_version){.mod_revision = revision};
-    int status = sr_value_decrypt(
-        decryptor, txn, SR_DOMAIN_HEADER, aad_of(aad, 'i', encrypted_name, ret_version),
-        (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "header of revision %lld", (long long)revision);
-    }
+    SR_TRY_PREFIX(sr_value_decrypt(decryptor, txn, SR_DOMAIN_HEADER,
+                                   aad_of(aad, 'i', encrypted_name, ret_version),
+                                   (struct sr_bytes){encrypted->mv_data, encrypted->mv_size},
+                                   header, err),
+                  err, "header of revision %lld", (long long)revision);
     return sr_header_unpack_index(plain, ret_version, err);
 }
 
