@@ -72,6 +72,18 @@ static inline void sr_buf_append(struct sr_buf *buf, const void *data, size_t si
     }
 }
 
+/* Appends @text without its terminating NUL. */
+static inline void sr_buf_append_text(struct sr_buf *buf, const char *text)
+{
+    sr_buf_append(buf, text, strlen(text));
+}
+
+/* Returns the content, which is valid until @buf changes. */
+static inline struct sr_bytes sr_buf_bytes(const struct sr_buf *buf)
+{
+    return (struct sr_bytes){buf->data, buf->size};
+}
+
 void sr_buf_append_u8(struct sr_buf *buf, uint8_t value);
 void sr_buf_append_u16(struct sr_buf *buf, uint16_t value);
 void sr_buf_append_u32(struct sr_buf *buf, uint32_t value);

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/file.h"
+
 /* Lower *@limit to the number in a file. A missing file, or "max", changes nothing. */
 static void read_limit(const char *mount, const char *group, const char *name, uint64_t *limit)
 {
@@ -50,7 +52,7 @@ uint64_t sr_cgroup_memory_limit(const char *root)
 {
     char line[PATH_MAX];
     uint64_t limit = UINT64_MAX;
-    snprintf(line, sizeof(line), "%s/proc/self/cgroup", root);
+    sr_path_join(line, root, "proc/self/cgroup");
     FILE *file = fopen(line, "re");
     if (file == NULL) {
         return limit;

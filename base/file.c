@@ -17,6 +17,55 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
+#define READ_BYTES 4096
+
+const char *sr_path_join(char out[PATH_MAX], const char *dir, const char *name)
+{
+    if (strlen(dir) + 1 + strlen(name) < PATH_MAX) {
+        (void)stpcpy(stpcpy(stpcpy(out, dir), "/"), name);
+    } else {
+        (void)stpcpy(out, "/dev/null/(path is too long)");
+    }
+    return out;
+}
+
+bool sr_file_exists(const char *dir, const char *name)
+{
+    return access(SR_PATH(dir, name), F_OK) == 0;
+}
+
+int sr_file_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
+{
+    while (out->size <= bytes_max) {
+        sr_buf_reserve(out, out->size == out->capacity ? READ_BYTES : 1);
+        size_t space = out->capacity - out->size;
+        size_t allowed = bytes_max - out->size;
+        ssize_t got = read(fd, out->data + out->size, allowed < space ? allowed + 1 : space);
+        if (got == 0) {
+            out->data[out->size] = '\0';
+            return SR_OK;
+        }
+        if (got < 0 && errno != EINTR) {
+            return sr_err_errno(err, SR_IO, errno, "read");
+        }
+        out->size += got > 0 ? (size_t)got : 0;
+    }
+    return sr_err_set(err, SR_LIMIT, "more than %zu bytes", bytes_max);
+}
+
+int sr_file_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO(sr_fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open %s", path);
+    }
+    int status = sr_file_read_fd(fd, bytes_max, out, err);
+    if (status != SR_OK) {
+        (void)sr_err_prefix(err, "%s", path);
+    }
+    return status;
+}
+
 void sr_fd_close(int *fd)
 {
     int saved = errno;

@@ -5,12 +5,30 @@
 #ifndef SR_BASE_FILE_H
 #define SR_BASE_FILE_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/buf.h"
 #include "base/err.h"
+
+/* Writes "@dir/@name" to @out, and returns @out. A result that does not fit is never truncated: it
+ * becomes a path on which every system call fails with ENOTDIR. Async-signal-safe. */
+const char *sr_path_join(char out[PATH_MAX], const char *dir, const char *name);
+/* The same, in a buffer that lives until the end of the enclosing block or SR_TRY. */
+#define SR_PATH(dir, name) sr_path_join((char[PATH_MAX]){0}, dir, name)
+
+/* Returns whether @dir/@name exists. If not, errno has the reason. */
+bool sr_file_exists(const char *dir, const char *name);
+
+/* Appends the content of @path to @out. A NUL follows it, which the size does not include. The
+ * caller closes @out, also after an error: SR_NOT_FOUND, SR_LIMIT (@out exceeds @bytes_max), SR_IO,
+ * SR_NO_SPACE. Not for keys, which belong in the memory of base/secret.h. */
+int sr_file_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr_err *err);
+/* The same for the rest of the open file or pipe @fd. */
+int sr_file_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *err);
 
 /* Closes *@fd unless it is negative, and sets it to -1. Preserves errno. For SR_AUTO. */
 void sr_fd_close(int *fd);

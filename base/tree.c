@@ -1,144 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Copies and removes directory trees. A copy of a data directory contains the keyring, log/, and
- * state/. LMDB's lock.mdb is skipped, because it belongs to the processes using the original.
+ * Removes directory trees, without following symbolic links.
  */
 #include "base/tree.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
 #include <ftw.h>
-#include <limits.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "base/alloc.h"
-#include "base/file.h"
+#include "base/buf.h"
 
-#define CHUNK_BYTES ((size_t)1024 * 1024)
 /* Throttled removal frees this much between pauses: a gigabyte takes five seconds. */
 #define STEP_BYTES    ((off_t)2 * 1024 * 1024)
 #define STEP_PAUSE_NS (10 * 1000 * 1000L)
-
-static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
-{
-    int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
-    if (size < 0 || size >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "%s: path too long", dir);
-    }
-    return SR_OK;
-}
-
-static int copy_bytes(int in, int out, struct sr_err *err)
-{
-    uint8_t *chunk = sr_alloc(CHUNK_BYTES);
-    uint64_t offset = 0;
-    int64_t got = 0;
-    int failed = 0;
-    while (failed == 0 && (got = sr_file_pread(in, chunk, CHUNK_BYTES, offset)) > 0) {
-        failed = sr_file_pwrite(out, chunk, (size_t)got, offset);
-        offset += (uint64_t)got;
-    }
-    sr_free(chunk);
-    failed = got < 0 ? (int)got : failed;
-    return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, -failed, "copy");
-}
-
-/* Copies the open file @in to the new file @to. Raises @changed_ms to the mtime of @in. */
-static int copy_open_file(int in, const char *to, uint64_t *changed_ms, struct sr_err *err)
-{
-    struct stat st;
-    if (fstat(in, &st) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "stat");
-    }
-    uint64_t written_ms =
-        (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
-    *changed_ms = written_ms > *changed_ms ? written_ms : *changed_ms;
-    int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (out < 0) {
-        return sr_err_errno(err, SR_IO, errno, "create %s", to);
-    }
-    int status = copy_bytes(in, out, err);
-    close(out);
-    return status;
-}
-
-/* Copy the file @name of the directory @from into the directory @to. */
-static int copy_file(const char *from, const char *to, const char *name, uint64_t *changed_ms,
-                     struct sr_err *err)
-{
-    char source[PATH_MAX];
-    char copy[PATH_MAX];
-    if (join_path(source, from, name, err) != SR_OK || join_path(copy, to, name, err) != SR_OK) {
-        return SR_INVALID;
-    }
-    int in = open(source, O_RDONLY | O_CLOEXEC);
-    if (in < 0) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", source);
-    }
-    int status = copy_open_file(in, copy, changed_ms, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s", source);
-    }
-    close(in);
-    return status;
-}
-
-/* Copies all files in @dir, whose path is @from. It must have no subdirectories. */
-static int copy_files(DIR *dir, const char *from, const char *to, uint64_t *changed_ms,
-                      struct sr_err *err)
-{
-    for (;;) {
-        errno = 0;
-        const struct dirent *entry = readdir(dir);
-        if (entry == NULL) { /* also on error, which must not silently skip files */
-            return errno == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read %s", from);
-        }
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-            strcmp(entry->d_name, "lock.mdb") == 0) {
-            continue;
-        }
-        SR_TRY(copy_file(from, to, entry->d_name, changed_ms, err));
-    }
-}
-
-/* Copy the directory @name in @from into the directory @to. */
-static int copy_dir(const char *from, const char *to, const char *name, uint64_t *changed_ms,
-                    struct sr_err *err)
-{
-    char source[PATH_MAX];
-    char copy[PATH_MAX];
-    if (join_path(source, from, name, err) != SR_OK || join_path(copy, to, name, err) != SR_OK) {
-        return SR_INVALID;
-    }
-    if (mkdir(copy, 0700) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "create %s", copy);
-    }
-    DIR *dir = opendir(source);
-    if (dir == NULL) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", source);
-    }
-    int status = copy_files(dir, source, copy, changed_ms, err);
-    closedir(dir);
-    return status;
-}
-
-int sr_copy_datadir(const char *from, const char *to, uint64_t *ret_changed_ms, struct sr_err *err)
-{
-    *ret_changed_ms = 0;
-    if (mkdir(to, 0700) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "create %s", to);
-    }
-    uint64_t keyring_ms = 0; /* not counted: a node that runs does not write its keyring */
-    SR_TRY(copy_file(from, to, "keyring", &keyring_ms, err));
-    SR_TRY(copy_dir(from, to, "log", ret_changed_ms, err));
-    return copy_dir(from, to, "state", ret_changed_ms, err);
-}
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
@@ -167,7 +46,7 @@ static void truncate_slowly(const char *path, off_t size, const atomic_bool *sto
 
 int sr_tree_remove_slowly(const char *path, const atomic_bool *stop, struct sr_err *err)
 {
-    char *const roots[] = {(char *)(uintptr_t)path, NULL}; /* fts does not write there */
+    char *const roots[] = {sr_unconst(path), NULL}; /* fts does not write there */
     FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
     const FTSENT *entry = NULL;
     while (walk != NULL && (entry = fts_read(walk)) != NULL) {

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/secret.h"
 #include "node/admin/port_tls.h"
 #include "node/bootstrap.h"
@@ -21,6 +22,7 @@
 #include "node/net/address.h"
 #include "node/preflight.h"
 #include "node/storage.h"
+#include "proto/file_names.h"
 #include "storage/target/credentials.h"
 
 /* Logs a finding, and stores it in @first unless that is already set. */
@@ -115,10 +117,11 @@ static int check_writable(struct sr_err *first, const char *dir)
     if (!ok) {
         return report(first, "data_dir", "this user cannot write or create it");
     }
-    static const char *const files[] = {"lock", "log", "log/vote", "state", "state/data.mdb"};
+    static const char *const files[] = {SR_FILE_LOCK, SR_DIR_LOG, SR_DIR_LOG "/" SR_FILE_VOTE,
+                                        SR_DIR_STATE, SR_DIR_STATE "/" SR_FILE_DATABASE};
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         struct sr_err err = {0};
-        snprintf(path, sizeof(path), "%s/%s", dir, files[i]);
+        sr_path_join(path, dir, files[i]);
         if (access(path, R_OK | W_OK) != 0 && errno != ENOENT) {
             sr_err_errno(&err, SR_IO, errno, "this user cannot write %s", files[i]);
             return report(first, "data_dir", err.text);
@@ -179,8 +182,7 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
         return canceled != NULL && *canceled ? found
                                              : found + report(first, "master key", err.text);
     }
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
+    const char *path = SR_PATH(config->data_dir, SR_FILE_KEYRING);
     if (status == SR_OK && sr_keyring_unlock(path, master_keys, dir.cluster_id, dir.member_id,
                                              &dir.keyring, &err) != SR_OK) {
         found += report(first, sr_master_key_setting(&source), err.text);

@@ -21,16 +21,6 @@
 
 /* ---- Signatures ---- */
 
-static bool is_listed(char *const *names, unsigned count, const char *name)
-{
-    for (unsigned i = 0; i < count; i++) {
-        if (strcmp(names[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Who reports a successor. Certificates and CAs change while an old machine is away, so the
  * members' word can replace a part of the verification (decision 0139). */
 enum confirmation {
@@ -63,10 +53,11 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
     }
     bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
     if (member == NULL &&
-        !is_listed(config->cluster.failover_operators, config->cluster.failover_operators_count,
-                   signature->name) &&
-        !(is_approval && is_listed(config->policy.cluster.administrators,
-                                   config->policy.cluster.administrators_count, signature->name))) {
+        !sr_policy_lists(config->cluster.failover_operators,
+                         config->cluster.failover_operators_count, signature->name) &&
+        !(is_approval &&
+          sr_policy_lists(config->policy.cluster.administrators,
+                          config->policy.cluster.administrators_count, signature->name))) {
         verification->has_failed = true;
         return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
                           is_approval ? " or cluster.administrators" : "");

@@ -12,8 +12,33 @@
 #include "base/err.h"
 #include "proto/api_error.h"
 #include "proto/command.pb-c.h"
+#include "proto/message.h"
 
 #define SR_REQUEST_ID_BYTES 16
+
+/* These return a message with one operation or change, such as SR_COMMAND(PUT, put, &request). It
+ * borrows @value. */
+#define SR_COMMAND(KIND, field, value)                                                             \
+    SR_ONEOF(Strongroom__Command, STRONGROOM__COMMAND, operation, OPERATION_##KIND, field, value)
+#define SR_AUDIT_CHANGE(KIND, field, value)                                                        \
+    SR_ONEOF(Strongroom__V1__AuditChange, STRONGROOM__V1__AUDIT_CHANGE, change, CHANGE_##KIND,     \
+             field, value)
+#define SR_AUTH_CHANGE(KIND, field, value)                                                         \
+    SR_ONEOF(Strongroom__AuthChange, STRONGROOM__AUTH_CHANGE, change, CHANGE_##KIND, field, value)
+#define SR_BACKUP_CHANGE(KIND, field, value)                                                       \
+    SR_ONEOF(Strongroom__BackupChange, STRONGROOM__BACKUP_CHANGE, change, CHANGE_##KIND, field,    \
+             value)
+#define SR_CLUSTER_CHANGE(KIND, field, value)                                                      \
+    SR_ONEOF(Strongroom__ClusterChange, STRONGROOM__CLUSTER_CHANGE, change, CHANGE_##KIND, field,  \
+             value)
+#define SR_ERASURE_CHANGE(KIND, field, value)                                                      \
+    SR_ONEOF(Strongroom__ErasureChange, STRONGROOM__ERASURE_CHANGE, change, CHANGE_##KIND, field,  \
+             value)
+#define SR_LEASE_CHANGE(KIND, field, value)                                                        \
+    SR_ONEOF(Strongroom__LeaseChange, STRONGROOM__LEASE_CHANGE, change, CHANGE_##KIND, field, value)
+#define SR_POLICY_CHANGE(KIND, field, value)                                                       \
+    SR_ONEOF(Strongroom__V1__PolicyChange, STRONGROOM__V1__POLICY_CHANGE, change, CHANGE_##KIND,   \
+             field, value)
 
 /* Unpack @packed into @arena, where it lives until that is reset. NULL with @err set:
  *   SR_INVALID  it is not a command in any version

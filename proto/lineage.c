@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/member.h"
+#include "proto/message.h"
 
 /* Keeps sums of terms, indexes, and revisions from overflowing. */
 #define NUMBER_MAX (INT64_C(1) << 60)
@@ -90,16 +91,7 @@ bool sr_promotion_has_voter(const Strongroom__Promotion *promotion, uint64_t mem
 
 Strongroom__Lineage *sr_lineage_copy(const Strongroom__Lineage *lineage)
 {
-    if (lineage == NULL) {
-        return NULL;
-    }
-    struct sr_buf packed = {0};
-    size_t size = strongroom__lineage__get_packed_size(lineage);
-    (void)strongroom__lineage__pack(lineage, sr_buf_extend(&packed, size + 1));
-    Strongroom__Lineage *copy = strongroom__lineage__unpack(NULL, size, packed.data);
-    sr_check(copy != NULL);
-    sr_buf_close(&packed);
-    return copy;
+    return lineage != NULL ? sr_message_copy(&lineage->base) : NULL;
 }
 
 void sr_lineage_free(Strongroom__Lineage *lineage)

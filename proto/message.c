@@ -278,3 +278,23 @@ ProtobufCMessage *sr_message_unpack_known(const ProtobufCMessageDescriptor *desc
     }
     return unpack_checked(descriptor, arena, data, size, err);
 }
+
+struct sr_bytes sr_message_append(struct sr_buf *out, const ProtobufCMessage *message)
+{
+    uint8_t *start = sr_buf_extend(out, protobuf_c_message_get_packed_size(message));
+    return (struct sr_bytes){start, protobuf_c_message_pack(message, start)};
+}
+
+void *sr_message_copy(const ProtobufCMessage *message)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    sr_message_append(&packed, message);
+    void *copy = protobuf_c_message_unpack(message->descriptor, NULL, packed.size, packed.data);
+    sr_check(copy != NULL);
+    return copy;
+}
+
+void sr_message_free(void *message)
+{
+    protobuf_c_message_free_unpacked(message, NULL);
+}

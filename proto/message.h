@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Safely unpacks untrusted protobuf messages. protobuf-c has no limit on recursion or allocation,
- * so nesting is checked first, and an arena bounds the memory.
+ * Packs and copies protobuf messages, and safely unpacks untrusted ones. protobuf-c has no limit on
+ * recursion or allocation, so nesting is checked first, and an arena bounds the memory.
  */
 #ifndef SR_PROTO_MESSAGE_H
 #define SR_PROTO_MESSAGE_H
@@ -11,7 +11,45 @@
 #include <stdint.h>
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "base/err.h"
+
+/* These convert between byte strings and `bytes` fields. The result borrows the bytes. */
+static inline struct sr_bytes sr_bytes_from(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+static inline ProtobufCBinaryData sr_binary_from(struct sr_bytes bytes)
+{
+    return (ProtobufCBinaryData){bytes.size, sr_unconst(bytes.data)};
+}
+
+/* Returns a message of @type whose @oneof has the case PREFIX__KIND, with @value in @field. Use it
+ * through a macro for the type, such as SR_COMMAND. @value must not point to a compound literal,
+ * whose lifetime would end with the macro. */
+#define SR_ONEOF(type, PREFIX, oneof, KIND, field, value)                                          \
+    ({                                                                                             \
+        type sr_built = PREFIX##__INIT;                                                            \
+        sr_built.oneof##_case = PREFIX##__##KIND;                                                  \
+        sr_built.field = (value);                                                                  \
+        sr_built;                                                                                  \
+    })
+
+/* Packs @message at the end of @out. Returns the new bytes, which are valid until @out changes. */
+struct sr_bytes sr_message_append(struct sr_buf *out, const ProtobufCMessage *message);
+/* Returns a deep copy of @message, for one owner (proto/shared.h has the kind for several). Release
+ * it with sr_message_free. */
+void *sr_message_copy(const ProtobufCMessage *message);
+/* Frees a message of any type that was copied, or unpacked without an arena. Accepts NULL. */
+void sr_message_free(void *message);
+/* For SR_AUTO_PTR(sr_message_free). */
+static inline void sr_message_free_auto(const void *variable)
+{
+    void *message;
+    memcpy(&message, variable, sizeof(message));
+    sr_message_free(message);
+}
 
 /* Check that all fields of @data are well formed, and nested no deeper than SR_MESSAGE_DEPTH_MAX.
  * SR_INVALID names what is wrong. Any thread. */

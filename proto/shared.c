@@ -22,19 +22,10 @@ static struct shared *shared_of(const void *message)
     return (struct shared *)((uintptr_t)message - offsetof(struct shared, root));
 }
 
-static struct sr_buf pack(const ProtobufCMessage *message)
-{
-    struct sr_buf packed = {0};
-    size_t size = protobuf_c_message_get_packed_size(message);
-    if (size > 0) {
-        (void)protobuf_c_message_pack(message, sr_buf_extend(&packed, size));
-    }
-    return packed;
-}
-
 static uint64_t checksum_of(const void *message)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf packed = pack(message);
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    sr_message_append(&packed, message);
     uint64_t sum = 1;
     for (size_t i = 0; i < packed.size; i++) {
         sum = (sum ^ packed.data[i]) * UINT64_C(0x100000001b3); /* FNV */
@@ -42,17 +33,16 @@ static uint64_t checksum_of(const void *message)
     return sum;
 }
 
-static void *unpack(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes packed)
+/* Takes ownership of @unpacked, which may be NULL. */
+static void *share(ProtobufCMessage *unpacked)
 {
-    ProtobufCMessage *unpacked =
-        protobuf_c_message_unpack(descriptor, NULL, packed.size, packed.data);
     if (unpacked == NULL) {
         return NULL;
     }
-    struct shared *shared = sr_zalloc(sizeof(*shared) + descriptor->sizeof_message);
+    struct shared *shared = sr_zalloc(sizeof(*shared) + unpacked->descriptor->sizeof_message);
     atomic_init(&shared->references, 1);
     shared->unpacked = unpacked;
-    return memcpy(shared->root, unpacked, descriptor->sizeof_message);
+    return memcpy(shared->root, unpacked, unpacked->descriptor->sizeof_message);
 }
 
 const void *sr_shared_unpack(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes packed)
@@ -62,7 +52,8 @@ const void *sr_shared_unpack(const ProtobufCMessageDescriptor *descriptor, struc
     if (sr_message_check(descriptor, packed.data, packed.size, NULL) != SR_OK) {
         return NULL;
     }
-    const void *message = unpack(descriptor, packed);
+    const void *message =
+        share(protobuf_c_message_unpack(descriptor, NULL, packed.size, packed.data));
 #if defined(__SANITIZE_ADDRESS__) || !defined(__OPTIMIZE__)
     if (message != NULL) {
         shared_of(message)->checksum = checksum_of(message);
@@ -73,10 +64,7 @@ const void *sr_shared_unpack(const ProtobufCMessageDescriptor *descriptor, struc
 
 void *sr_shared_copy(const ProtobufCMessage *message)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf packed = pack(message);
-    void *copy = unpack(message->descriptor, (struct sr_bytes){packed.data, packed.size});
-    sr_check(copy != NULL);
-    return copy;
+    return share(sr_message_copy(message));
 }
 
 const void *sr_shared_ref(const void *message)

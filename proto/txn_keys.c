@@ -23,6 +23,7 @@
 
 #include "base/alloc.h"
 #include "base/buf.h"
+#include "proto/message.h"
 
 /* Keys from @begin up to @end. In the span of a single key both are that key. */
 struct span {
@@ -47,14 +48,10 @@ static void touched_close(struct touched *touched)
     *touched = (struct touched){0};
 }
 
-static struct sr_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
-
 static struct span span_of(const Etcdserverpb__DeleteRangeRequest *request)
 {
-    struct span span = {.begin = bytes_of(request->key), .end = bytes_of(request->range_end)};
+    struct span span = {.begin = sr_bytes_from(request->key),
+                        .end = sr_bytes_from(request->range_end)};
     if (span.end.size == 0) {
         span.end = span.begin;
         span.inclusive = true;
@@ -182,7 +179,7 @@ static bool collect_own(Etcdserverpb__RequestOp *const *ops, size_t count, struc
     ret->dels = sr_calloc(count, sizeof(struct span));
     for (size_t i = 0; i < count; i++) {
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            ret->puts[ret->put_count++] = bytes_of(ops[i]->request_put->key);
+            ret->puts[ret->put_count++] = sr_bytes_from(ops[i]->request_put->key);
         } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
             ret->dels[ret->del_count++] = span_of(ops[i]->request_delete_range);
         }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/file.h"
 #include "client/cli/commands.h"
 
 /* Writes @text as one line, with text in backticks in bold. If @is_syntax, literal words are bold
@@ -91,8 +92,9 @@ static int write_pages(struct command_context *ctx)
         if (command->summary == NULL) {
             continue;
         }
-        snprintf(path, sizeof(path), "%s/%s.1", ctx->args[0],
-                 page_name(command, (char[WORD_BYTES]){0}));
+        char name[WORD_BYTES + 2];
+        snprintf(name, sizeof(name), "%s.1", page_name(command, (char[WORD_BYTES]){0}));
+        sr_path_join(path, ctx->args[0], name);
         FILE *out = fopen(path, "we");
         if (out != NULL) {
             put_page(out, command);

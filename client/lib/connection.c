@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "client/lib/endpoint.h"
 #include "client/lib/retry.h"
 #include "proto/attribution.h"
@@ -328,11 +329,7 @@ static nghttp2_nv header(const char *name, const char *value, uint8_t flags)
 /* The header points to @text, which gets the 16 @bytes in hexadecimal. */
 static nghttp2_nv hex_header(const char *name, const uint8_t *bytes, char text[HEX_BYTES])
 {
-    for (size_t i = 0; i < HEX_BYTES - 1; i++) {
-        text[i] = "0123456789abcdef"[bytes[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
-    }
-    text[HEX_BYTES - 1] = 0;
-    return header(name, text, NGHTTP2_NV_FLAG_NO_INDEX);
+    return header(name, sr_hex(bytes, HEX_BYTES / 2, text), NGHTTP2_NV_FLAG_NO_INDEX);
 }
 
 static bool is_ascii(const char *text)

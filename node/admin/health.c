@@ -14,11 +14,6 @@
 #define HTTP_UNAVAILABLE 503
 #define READY_CHECKS     5
 
-static void put_text(struct sr_buf *page, const char *text)
-{
-    sr_buf_append(page, text, strlen(text));
-}
-
 struct check {
     const char *name;
     const char *failure; /* NULL: passed */
@@ -32,19 +27,19 @@ static unsigned put_checks(const struct check *checks, size_t count, bool verbos
     for (size_t i = 0; i < count; i++) {
         if (checks[i].failure != NULL) {
             failed = true;
-            put_text(page, "[-]");
-            put_text(page, checks[i].name);
-            put_text(page, " failed: ");
-            put_text(page, checks[i].failure);
-            put_text(page, "\n");
+            sr_buf_append_text(page, "[-]");
+            sr_buf_append_text(page, checks[i].name);
+            sr_buf_append_text(page, " failed: ");
+            sr_buf_append_text(page, checks[i].failure);
+            sr_buf_append_text(page, "\n");
         } else if (verbose) {
-            put_text(page, "[+]");
-            put_text(page, checks[i].name);
-            put_text(page, " ok\n");
+            sr_buf_append_text(page, "[+]");
+            sr_buf_append_text(page, checks[i].name);
+            sr_buf_append_text(page, " ok\n");
         }
     }
     if (!failed) {
-        put_text(page, "ok\n");
+        sr_buf_append_text(page, "ok\n");
     }
     return failed ? HTTP_UNAVAILABLE : HTTP_OK;
 }
@@ -144,9 +139,9 @@ unsigned sr_health_health(const struct sr_health *health, bool serializable, boo
                           struct sr_buf *page)
 {
     const char *reason = health_reason(health, serializable, exclude_no_space);
-    put_text(page, reason == NULL ? "{\"health\":\"true\",\"reason\":\""
-                                  : "{\"health\":\"false\",\"reason\":\"");
-    put_text(page, reason == NULL ? "" : reason);
-    put_text(page, reason == NULL ? "\"}" : "\"}\n");
+    sr_buf_append_text(page, reason == NULL ? "{\"health\":\"true\",\"reason\":\""
+                                            : "{\"health\":\"false\",\"reason\":\"");
+    sr_buf_append_text(page, reason == NULL ? "" : reason);
+    sr_buf_append_text(page, reason == NULL ? "\"}" : "\"}\n");
     return reason == NULL ? HTTP_OK : HTTP_UNAVAILABLE;
 }

@@ -4,13 +4,13 @@
  * libraries use. Metrics that cannot be read are omitted.
  */
 #include <dirent.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "node/admin/exposition.h"
 #include "node/admin/metrics_page.h"
 
@@ -20,15 +20,11 @@ enum { STAT_THREADS = 17, STAT_START = 19, STAT_RSS = 21, STAT_FIELDS = 22 };
 
 static size_t read_stat(long long fields[STAT_FIELDS])
 {
-    char text[1024];
-    FILE *file = fopen("/proc/self/stat", "re");
-    if (file == NULL) {
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    if (sr_file_read("/proc/self/stat", SIZE_MAX, &text, NULL) != SR_OK) {
         return 0;
     }
-    size_t size = fread(text, 1, sizeof(text) - 1, file);
-    fclose(file);
-    text[size] = 0;
-    char *at = strrchr(text, ')');
+    char *at = strrchr((char *)text.data, ')');
     if (at == NULL || at[1] != ' ' || at[2] == 0) {
         return 0;
     }

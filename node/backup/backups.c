@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/backup/restore_test/restore_tests.h"
+#include "proto/command.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -74,21 +75,22 @@ static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChang
     const struct sr_backups *backups = arg;
     unsigned timeout_ms =
         atomic_load(&backups->stopping) ? LAST_CHANGE_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
-    return sr_proposer_backup(backups->proposer, change, backups->config->name, timeout_ms);
+    return sr_proposer_propose(backups->proposer, SR_COMMAND(BACKUP, backup, sr_unconst(change)),
+                               backups->config->name, timeout_ms);
 }
 
 static enum sr_api_error propose_erasure(void *arg, const Strongroom__ErasureChange *change)
 {
     const struct sr_backups *backups = arg;
-    return sr_proposer_erasure(backups->proposer, change, backups->config->name,
-                               LAST_CHANGE_TIMEOUT_MS);
+    return sr_proposer_propose(backups->proposer, SR_COMMAND(ERASURE, erasure, sr_unconst(change)),
+                               backups->config->name, LAST_CHANGE_TIMEOUT_MS);
 }
 
 static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *change)
 {
     const struct sr_backups *backups = arg;
-    return sr_proposer_audit_change(backups->proposer, change, backups->config->name,
-                                    CHANGE_TIMEOUT_MS);
+    return sr_proposer_propose(backups->proposer, SR_COMMAND(AUDIT, audit, sr_unconst(change)),
+                               backups->config->name, CHANGE_TIMEOUT_MS);
 }
 
 static void supersede(void *arg, const Strongroom__Lineage *lineage)

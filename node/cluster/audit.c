@@ -5,6 +5,7 @@
 #include "node/cluster/audit.h"
 
 #include "base/clock.h"
+#include "proto/command.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -56,7 +57,8 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
         prune.member_id = self;
         change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE;
         change.prune = &prune;
-        (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
+        (void)sr_proposer_propose(proposer, SR_COMMAND(AUDIT, audit, &change), config->name,
+                                  TIMEOUT_MS);
     }
     sr_buf_close(&prune_record);
 }

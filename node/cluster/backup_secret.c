@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "proto/command.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
 
@@ -45,12 +46,10 @@ static void log_result(enum sr_api_error error, const char *success_text, const 
 /* Creates the catalog with an initial secret. If two members race, the first one wins. */
 static void create_catalog(const struct sr_controller_env *env)
 {
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
     struct sr_backup_secret *secret = NULL;
     enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_INIT;
-    change.init = &init;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(INIT, init, &init);
     if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(env, secret, &change, &init.secret);
     }
@@ -80,11 +79,9 @@ static bool are_removals_committed(const struct sr_controller_env *env,
 static enum sr_api_error propose_rotation(const struct sr_controller_options *options,
                                           Strongroom__BackupRotateSecret *wanted)
 {
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     struct sr_backup_secret *secret = NULL;
     enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
-    change.rotate_secret = wanted;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(ROTATE_SECRET, rotate_secret, wanted);
     if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(&options->env, secret, &change, &wanted->secret);
     }

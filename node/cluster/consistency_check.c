@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "proto/command.h"
 #include "proto/rpc.pb-c.h"
 
 /* How long to wait for the members' reports. */
@@ -20,13 +21,11 @@
 
 static void quarantine(const struct sr_controller_options *options, uint64_t member, uint64_t index)
 {
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     alarm.member_id = member;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
     alarm.index = index;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE;
-    change.raise = &alarm;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(RAISE, raise, &alarm);
     sr_log(SR_LOG_ERROR, "controller", "consistency check failed: a member's state has diverged",
            "member=%016" PRIx64 " index=%" PRIu64, member, index);
     enum sr_api_error error = options->env.change(options->env.arg, &change);
@@ -95,10 +94,8 @@ static void compare_hashes(struct sr_consistency_check *check,
 static void propose_check(struct sr_consistency_check *check,
                           const struct sr_controller_options *options, uint64_t now_ms)
 {
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__ConsistencyCheck message = STRONGROOM__CONSISTENCY_CHECK__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
-    change.check = &message;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(CHECK, check, &message);
     check->checked_at_ms = now_ms;
     if (options->env.change(options->env.arg, &change) == SR_API_NONE) {
         struct sr_store_check ours;

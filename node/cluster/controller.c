@@ -18,6 +18,7 @@
 #include "node/cluster/consistency_check.h"
 #include "node/cluster/history.h"
 #include "node/cluster/zone_preference.h"
+#include "proto/command.h"
 #include "proto/lineage.h"
 #include "proto/rpc.pb-c.h"
 
@@ -97,7 +98,6 @@ static void init_membership(struct sr_controller *controller, uint64_t now_ms)
 {
     const Strongroom__Membership *initial_members = controller->options.initial_members;
     Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__MemberInfo members[SR_MEMBERS_MAX];
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     for (size_t i = 0; i < initial_members->n_members; i++) {
@@ -108,8 +108,7 @@ static void init_membership(struct sr_controller *controller, uint64_t now_ms)
     }
     init.members = pointers;
     init.n_members = initial_members->n_members;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT;
-    change.init = &init;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(INIT, init, &init);
     propose_change(controller, now_ms, "initialized the cluster membership", &change);
 }
 
@@ -151,9 +150,8 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
 /* Ends the measurement of a rehearsal's recovery time. */
 static void record_serving(struct sr_controller *controller, uint64_t now_ms)
 {
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REHEARSAL_SERVING;
-    change.rehearsal_serving = sr_clock_wall_ms();
+    Strongroom__ClusterChange change =
+        SR_CLUSTER_CHANGE(REHEARSAL_SERVING, rehearsal_serving, sr_clock_wall_ms());
     propose_change(controller, now_ms, "recorded that the rehearsal serves", &change);
 }
 
@@ -162,9 +160,8 @@ static void record_dismissal(struct sr_controller *controller, uint64_t now_ms,
                              const Strongroom__Membership *membership)
 {
     const Strongroom__MemberInfo *self = sr_cluster_member(membership, controller->options.self);
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS;
-    change.dismiss = controller->options.dismissed_id;
+    Strongroom__ClusterChange change =
+        SR_CLUSTER_CHANGE(DISMISS, dismiss, controller->options.dismissed_id);
     if (change.dismiss != 0 && self != NULL && self->voter &&
         !sr_is_dismissed(membership->dismissed, membership->n_dismissed, change.dismiss)) {
         propose_change(controller, now_ms, "recorded that a promotion is undone", &change);

@@ -12,6 +12,7 @@
 #include "node/cluster/audit.h"
 #include "node/cluster/erasure.h"
 #include "node/cluster/policy/task.h"
+#include "proto/command.h"
 #include "storage/state/policy/policy_state.h"
 
 #define TICK_MS 1000
@@ -78,15 +79,17 @@ static size_t progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
 static enum sr_api_error change(void *arg, const Strongroom__ClusterChange *command)
 {
     const struct sr_controller_loop *loop = arg;
-    return sr_proposer_change(loop->options.proposer, command, loop->options.config->name,
-                              CHANGE_TIMEOUT_MS);
+    return sr_proposer_propose(loop->options.proposer,
+                               SR_COMMAND(CLUSTER, cluster, sr_unconst(command)),
+                               loop->options.config->name, CHANGE_TIMEOUT_MS);
 }
 
 static enum sr_api_error backup(void *arg, const Strongroom__BackupChange *command)
 {
     const struct sr_controller_loop *loop = arg;
-    return sr_proposer_backup(loop->options.proposer, command, loop->options.config->name,
-                              CHANGE_TIMEOUT_MS);
+    return sr_proposer_propose(loop->options.proposer,
+                               SR_COMMAND(BACKUP, backup, sr_unconst(command)),
+                               loop->options.config->name, CHANGE_TIMEOUT_MS);
 }
 
 static enum sr_api_error compact(void *arg, int64_t revision)
@@ -97,8 +100,10 @@ static enum sr_api_error compact(void *arg, int64_t revision)
     if (version == 0 || version != sr_store_policy_version(loop->options.store)) {
         return SR_API_POLICY_UNKNOWN;
     }
-    return sr_proposer_compact(loop->options.proposer, revision, loop->options.config->name,
-                               CHANGE_TIMEOUT_MS);
+    Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    request.revision = revision;
+    return sr_proposer_propose(loop->options.proposer, SR_COMMAND(COMPACTION, compaction, &request),
+                               loop->options.config->name, CHANGE_TIMEOUT_MS);
 }
 
 static void report(void *arg, const struct sr_store_check *check)

@@ -8,13 +8,13 @@
 #include "node/cluster/erasure.h"
 
 #include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "base/file.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "proto/command.h"
+#include "proto/file_names.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
@@ -29,38 +29,31 @@
 static enum sr_api_error propose(const struct sr_controller_loop_options *node,
                                  const Strongroom__ErasureChange *change)
 {
-    return sr_proposer_erasure(node->proposer, change, node->config->name, CHANGE_TIMEOUT_MS);
+    return sr_proposer_propose(node->proposer, SR_COMMAND(ERASURE, erasure, sr_unconst(change)),
+                               node->config->name, CHANGE_TIMEOUT_MS);
 }
 
 /* Takes over the erasure state of the cluster from which this one was created. */
 static void inherit(const struct sr_controller_loop_options *node)
 {
     Strongroom__ErasureConfigure wanted = STRONGROOM__ERASURE_CONFIGURE__INIT;
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     uint8_t random[SR_KEY_BYTES];
     sr_random_bytes(random, sizeof(random));
     wanted.random = (ProtobufCBinaryData){sizeof(random), random};
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE;
-    change.configure = &wanted;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(CONFIGURE, configure, &wanted);
     (void)propose(node, &change); /* retried in the next round on failure */
     sr_secret_wipe(random, sizeof(random));
-}
-
-static bool has_file(const struct sr_controller_loop_options *node, const char *name)
-{
-    char path[PATH_MAX + 32];
-    (void)snprintf(path, sizeof(path), "%s/%s", node->config->data_dir, name);
-    return access(path, F_OK) == 0;
 }
 
 /* Returns where an erased key may still be recoverable from, or NULL. */
 static const char *find_remaining_copy(const struct sr_erasure_task *task,
                                        const struct sr_controller_loop_options *node)
 {
-    static const char *const states[] = {"incoming", "replaced"};
+    static const char *const states[] = {SR_DIR_INCOMING, SR_DIR_REPLACED};
     bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
     /* A re-encrypted copy of the state holds the log until it has applied the erasure. */
-    uint64_t index = has_file(node, "reencrypt") ? task->index : task->key_index;
+    uint64_t index =
+        sr_file_exists(node->config->data_dir, SR_DIR_REENCRYPT) ? task->index : task->key_index;
     if (task->compacted > 0 && !sr_erasure_is_compacted(node->store, task->compacted)) {
         return "history";
     }
@@ -68,7 +61,7 @@ static const char *find_remaining_copy(const struct sr_erasure_task *task,
         return "log";
     }
     for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
-        if (has_file(node, states[i])) {
+        if (sr_file_exists(node->config->data_dir, states[i])) {
             return states[i];
         }
     }

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,11 +18,15 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/secret.h"
 #include "node/cluster/rejoin.h"
 #include "node/datadir/joined.h"
 #include "node/peer/bulk.h"
+#include "node/peer/frame.h"
+#include "proto/file_names.h"
+#include "proto/message.h"
 
 #define TOKEN_BYTES_MAX 256
 #define PAUSE_MS        1000
@@ -88,9 +91,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     request.n_client_urls = self->client_urls_count;
     request.token = (ProtobufCBinaryData){token->size, token->data};
     request.feature_level = config->cluster.max_feature_level;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST;
-    envelope.join_request = &request;
+    Strongroom__Envelope envelope = SR_ENVELOPE(JOIN_REQUEST, join_request, &request);
     SR_TRY(sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err));
     SR_TRY(sr_bulk_receive(bulk, &frame, err));
     if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REPLY) {
@@ -102,12 +103,8 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
         return sr_err_set(err, reply->retryable ? SR_AGAIN : SR_REJECTED,
                           "rejected by the member: %.250s", reply->rejection);
     }
-    size_t size = strongroom__join_reply__get_packed_size(reply);
-    uint8_t *packed = sr_alloc(size);
-    strongroom__join_reply__pack(reply, packed);
     /* Copy the reply out of the frame's memory. */
-    Strongroom__JoinReply *joined = strongroom__join_reply__unpack(NULL, size, packed);
-    sr_free(packed);
+    Strongroom__JoinReply *joined = sr_message_copy(&reply->base);
     int status = sr_joined_check(joined, err);
     if (status != SR_OK) {
         strongroom__join_reply__free_unpacked(joined, NULL);
@@ -185,13 +182,6 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
 
 /* ---- Public interface ---- */
 
-static bool has_data(const struct sr_config *config)
-{
-    char path[PATH_MAX];
-    return snprintf(path, sizeof(path), "%s/format", config->data_dir) < PATH_MAX &&
-           access(path, F_OK) == 0;
-}
-
 static int join_now(struct sr_config *config, Strongroom__JoinReply **ret, struct sr_err *err)
 {
     struct sr_buf token = {0};
@@ -236,7 +226,7 @@ int sr_join(struct sr_config *config, struct sr_err *err)
 {
     Strongroom__JoinReply *joined = NULL;
     int status = sr_joined_read(config->data_dir, &joined, err);
-    if (status == SR_NOT_FOUND && has_data(config)) {
+    if (status == SR_NOT_FOUND && sr_file_exists(config->data_dir, SR_FILE_FORMAT)) {
         return SR_OK;
     }
     if (status == SR_NOT_FOUND) {

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/cluster/join_match.h"
+#include "node/peer/frame.h"
 #include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/member.h"
@@ -79,17 +80,13 @@ static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
                                       const Strongroom__MemberInfo *own)
 {
     Strongroom__MemberInfo claim = *own;
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(CLAIM, claim, &claim);
     change.expected_epoch = epoch;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM;
-    change.claim = &claim;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
     command.origin = claimer->origin;
     command.sequence = ++claimer->sequence;
     command.actor = claim.name;
     command.wall_ms = sr_clock_wall_ms();
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = &change;
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command.origin;
     proposal->sequence = command.sequence;
@@ -143,9 +140,7 @@ static enum sr_api_error claim(const struct request *request, uint64_t epoch,
 
 static int send_reply(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct sr_err *err)
 {
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_JOIN_REPLY;
-    envelope.join_reply = reply;
+    Strongroom__Envelope envelope = SR_ENVELOPE(JOIN_REPLY, join_reply, reply);
     return sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
 }
 

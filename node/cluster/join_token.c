@@ -10,11 +10,11 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/hex.h"
 
 void sr_token_make(const uint8_t secret[SR_TOKEN_SECRET_BYTES], uint64_t member,
                    char ret_text[SR_TOKEN_TEXT_BYTES + 1])
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t id[sizeof(member)];
     uint8_t code[SR_TOKEN_TEXT_BYTES / 2];
     unsigned size = 0;
@@ -22,11 +22,7 @@ void sr_token_make(const uint8_t secret[SR_TOKEN_SECRET_BYTES], uint64_t member,
     sr_check(HMAC(EVP_sha256(), secret, SR_TOKEN_SECRET_BYTES, id, sizeof(id), code, &size) !=
                  NULL &&
              size == sizeof(code));
-    for (size_t i = 0; i < sizeof(code); i++) {
-        ret_text[2 * i] = digits[code[i] >> 4];
-        ret_text[2 * i + 1] = digits[code[i] & 15];
-    }
-    ret_text[SR_TOKEN_TEXT_BYTES] = 0;
+    sr_hex(code, sizeof(code), ret_text);
     explicit_bzero(code, sizeof(code));
 }
 

@@ -5,37 +5,23 @@
  */
 #include "node/cluster/rejoin.h"
 
-#include <errno.h>
-#include <limits.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/file.h"
+#include "node/datadir/message_file.h"
 #include "proto/member.h"
 
-static void path_of(const struct sr_config *config, const char *name, char *out)
+static bool is_valid(const ProtobufCMessage *message)
 {
-    (void)snprintf(out, PATH_MAX, "%s/%s", config->data_dir, name);
-}
-
-/* Reads one address per line. */
-static int read_peers(FILE *file, const char *path, struct sr_config_join *join, struct sr_err *err)
-{
-    char line[SR_ADDRESS_BYTES_MAX + 2];
-    while (fgets(line, sizeof(line), file) != NULL) {
-        line[strcspn(line, "\n")] = 0;
-        if (!sr_is_address(line) || join->peers_count == SR_MEMBERS_MAX) {
-            return sr_err_set(err, SR_CORRUPT,
-                              "%s: invalid content; it was not written by strongroom node rebuild",
-                              path);
+    const Strongroom__JoinPeersFile *file = (const Strongroom__JoinPeersFile *)message;
+    for (size_t i = 0; i < file->n_peers; i++) {
+        if (!sr_is_address(file->peers[i])) {
+            return false;
         }
-        join->peers[join->peers_count++] = sr_strdup(line);
     }
-    if (ferror(file) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "read %s", path);
-    }
-    return join->peers_count > 0 ? SR_OK : sr_err_set(err, SR_CORRUPT, "%s is empty", path);
+    return file->n_peers > 0 && file->n_peers <= SR_MEMBERS_MAX;
 }
 
 static void free_join(struct sr_config_join *join)
@@ -53,22 +39,20 @@ static void free_join(struct sr_config_join *join)
 
 int sr_rejoin_load(struct sr_config *config, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    path_of(config, "join-peers", path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", path);
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinPeersFile *file = NULL;
+    int status =
+        sr_message_file_read(config->data_dir, SR_FILE_JOIN_PEERS,
+                             &strongroom__join_peers_file__descriptor, is_valid, &file, err);
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
     }
+    SR_TRY(status);
     struct sr_config_join *join = sr_zalloc(sizeof(*join));
-    join->peers = sr_calloc(SR_MEMBERS_MAX, sizeof(*join->peers));
-    int status = read_peers(file, path, join, err);
-    (void)fclose(file);
-    if (status != SR_OK) {
-        free_join(join);
-        return status;
+    join->peers = sr_calloc(file->n_peers, sizeof(*join->peers));
+    for (size_t i = 0; i < file->n_peers; i++) {
+        join->peers[join->peers_count++] = sr_strdup(file->peers[i]);
     }
-    path_of(config, "join-token", path);
-    join->token_file = sr_strdup(path);
+    join->token_file = sr_strdup(SR_PATH(config->data_dir, SR_FILE_JOIN_TOKEN));
     free_join(config->cluster.join);
     config->cluster.join = join;
     return SR_OK;
@@ -76,9 +60,6 @@ int sr_rejoin_load(struct sr_config *config, struct sr_err *err)
 
 void sr_rejoin_remove(const struct sr_config *config)
 {
-    char path[PATH_MAX];
-    path_of(config, "join-peers", path);
-    (void)unlink(path);
-    path_of(config, "join-token", path);
-    (void)unlink(path);
+    (void)unlink(SR_PATH(config->data_dir, SR_FILE_JOIN_PEERS));
+    (void)unlink(SR_PATH(config->data_dir, SR_FILE_JOIN_TOKEN));
 }

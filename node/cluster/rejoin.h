@@ -4,7 +4,7 @@
  * which the node claims its new member slot:
  *
  *   DIR/join-token   the token
- *   DIR/join-peers   one member address per line; written last: without it, the token is ignored
+ *   DIR/join-peers   the members' addresses; written last: without it, the token is ignored
  */
 #ifndef SR_NODE_CLUSTER_REJOIN_H
 #define SR_NODE_CLUSTER_REJOIN_H

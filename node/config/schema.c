@@ -5,6 +5,10 @@
  */
 #include "node/config/schema.h"
 
+#include <limits.h>
+#include <string.h>
+
+#include "base/file.h"
 #include "proto/budgets.h"
 #include "proto/level.h"
 #include "proto/member.h"
@@ -25,6 +29,12 @@ static const char *url(const char *text)
 static const char *path(const char *text)
 {
     return text[0] == '/' ? NULL : "must be an absolute path";
+}
+
+/* Leaves space for the paths of its files, so that sr_path_join can build all of them. */
+static const char *data_dir(const char *text)
+{
+    return strlen(text) < PATH_MAX - NAME_MAX ? path(text) : "path is too long";
 }
 
 /* clang-format off */
@@ -93,7 +103,7 @@ static const struct sr_config_key target_keys[] = {
 #define OWNER struct sr_config
 static const struct sr_config_key config_keys[] = {
     TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
-    TEXT("data_dir", data_dir, .check = path, REQUIRED),
+    TEXT("data_dir", data_dir, .check = data_dir, REQUIRED),
     NUMBER("memory_limit_bytes", memory_limit_bytes, SR_MEMORY_BYTES_MIN, 64 * TIB, 0),
 
     TEXT("encryption.master_key.file", master_key_file, .check = path, RELOAD),

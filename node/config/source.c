@@ -10,56 +10,29 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 #include <yaml.h>
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/file.h"
 
 #define FILE_BYTES_MAX (1024 * 1024L)
 #define DEPTH_MAX      8
 
 /* ---- Reading ---- */
 
-static int read_all(int fd, const struct sr_config_source *source, struct sr_buf *text,
-                    struct sr_err *err)
+static int read_file(const struct sr_config_source *source, struct sr_buf *text, struct sr_err *err)
 {
     struct stat file;
-    if (fstat(fd, &file) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "%s", source->file);
+    SR_AUTO(sr_fd_close) int fd = open(source->file, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &file) != 0) {
+        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "%s", source->file);
     }
     if (!S_ISREG(file.st_mode) || file.st_size > FILE_BYTES_MAX) {
         return sr_err_set(err, SR_INVALID, "%s: not a regular file of at most 1 MiB", source->file);
     }
-    size_t size = (size_t)file.st_size;
-    uint8_t *data = sr_buf_extend(text, size);
-    size_t used = 0;
-    while (used < size) {
-        ssize_t n = read(fd, data + used, size - used);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n < 0) {
-            return sr_err_errno(err, SR_IO, errno, "%s", source->file);
-        }
-        if (n == 0) {
-            break; /* the file was truncated meanwhile */
-        }
-        used += (size_t)n;
-    }
-    text->size = used;
-    return SR_OK;
-}
-
-static int read_file(const struct sr_config_source *source, struct sr_buf *text, struct sr_err *err)
-{
-    int fd = open(source->file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "%s", source->file);
-    }
-    int status = read_all(fd, source, text, err);
-    close(fd);
-    return status;
+    int status = sr_file_read_fd(fd, FILE_BYTES_MAX, text, err);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", source->file);
 }
 
 /* ---- Walking ---- */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/consensus/loop.h"
+#include "node/peer/frame.h"
 
 /* Stores the latest report of each member. If the table is full, the oldest report is evicted. */
 static void store_report(struct sr_consensus *consensus, const struct sr_hash_report *report)
@@ -42,7 +43,6 @@ void sr_consensus_hashes_received(struct sr_consensus *consensus, uint64_t membe
 void sr_consensus_hashes_send(struct sr_consensus *consensus)
 {
     struct sr_consensus_hashes *hashes = &consensus->hashes;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     Strongroom__HashReport message = STRONGROOM__HASH_REPORT__INIT;
     pthread_mutex_lock(consensus->info_mutex);
     struct sr_hash_report report = hashes->own;
@@ -56,8 +56,7 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus)
     message.index = report.index;
     message.revision = report.revision;
     message.hash = (ProtobufCBinaryData){.len = sizeof(report.hash), .data = report.hash};
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT;
-    envelope.hash_report = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(HASH_REPORT, hash_report, &message);
     sr_core_broadcast(consensus->core, &envelope);
 }
 

@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/consensus/loop.h"
+#include "node/peer/frame.h"
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/limits.h"
@@ -390,9 +391,7 @@ void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t membe
         sr_store_membership(consensus->options.store);
     Strongroom__Members message = STRONGROOM__MEMBERS__INIT;
     message.membership = sr_unconst(membership);
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_MEMBERS;
-    envelope.members = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(MEMBERS, members, &message);
     sr_peers_send(consensus->peers, member, &envelope, NULL, 0);
 }
 

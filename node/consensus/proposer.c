@@ -112,16 +112,15 @@ static enum sr_api_error await_result(struct sr_proposer *proposer, unsigned tim
     return error;
 }
 
-/* Only the operation of @command must be set; this fills in the rest. */
-static enum sr_api_error propose_command(struct sr_proposer *proposer, Strongroom__Command *command,
-                                         const char *actor, unsigned timeout_ms)
+enum sr_api_error sr_proposer_propose(struct sr_proposer *proposer, Strongroom__Command command,
+                                      const char *actor, unsigned timeout_ms)
 {
     enum sr_api_error error = SR_API_STOPPED;
     pthread_mutex_lock(&proposer->mutex);
     struct sr_consensus *consensus = atomic_load(&proposer->consensus);
     if (consensus != NULL) {
         proposer->sequence++;
-        struct sr_proposal *proposal = make_proposal(proposer, command, actor);
+        struct sr_proposal *proposal = make_proposal(proposer, &command, actor);
         if (proposal == NULL) {
             error = SR_API_REQUEST_TOO_LARGE;
         } else if (sr_consensus_propose(consensus, proposal)) {
@@ -135,76 +134,13 @@ static enum sr_api_error propose_command(struct sr_proposer *proposer, Strongroo
     return error;
 }
 
-enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
-                                     const Strongroom__ClusterChange *change, const char *actor,
-                                     unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = sr_unconst(change);
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
-enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
-                                     const Strongroom__BackupChange *change, const char *actor,
-                                     unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
-    command.backup = sr_unconst(change);
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
-enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
-                                      const Strongroom__ErasureChange *change, const char *actor,
-                                      unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
-    command.erasure = sr_unconst(change);
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
-enum sr_api_error sr_proposer_policy(struct sr_proposer *proposer,
-                                     const Strongroom__V1__PolicyChange *change, const char *actor,
-                                     unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
-    command.policy = sr_unconst(change);
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
-enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
-                                      const char *actor, unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    request.revision = revision;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_COMPACTION;
-    command.compaction = &request;
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
-enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
-                                           const Strongroom__V1__AuditChange *change,
-                                           const char *actor, unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    command.audit = sr_unconst(change);
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
                                     const char *detail, const char *actor, unsigned timeout_ms)
 {
-    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
     event.operation = sr_unconst(operation);
     event.outcome = sr_unconst("ok");
     event.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, sr_unconst(detail)};
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
-    change.event = &event;
-    return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(EVENT, event, &event);
+    return sr_proposer_propose(proposer, SR_COMMAND(AUDIT, audit, &change), actor, timeout_ms);
 }

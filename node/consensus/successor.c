@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "node/consensus/loop.h"
+#include "node/peer/frame.h"
 #include "proto/lineage.h"
 
 static bool is_successor(const struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
@@ -17,9 +18,7 @@ static bool is_successor(const struct sr_consensus *consensus, const Strongroom_
 static void notify_peers(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
 {
     Strongroom__Lineage copy = *lineage;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SUPERSEDED;
-    envelope.superseded = &copy;
+    Strongroom__Envelope envelope = SR_ENVELOPE(SUPERSEDED, superseded, &copy);
     for (size_t i = 0; i < consensus->membership.link_count; i++) {
         uint64_t id = consensus->membership.links[i].id;
         if (id != consensus->options.self) {

@@ -46,9 +46,7 @@ static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
     truncation->entry_after_ms =
         now_ms + (now_ms - truncation->since_ms < LAG_TIMEOUT_MS ? ENTRY_PAUSE_MS : LAG_TIMEOUT_MS);
     Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
-    change.check = &check;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(CHECK, check, &check);
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     sr_random_bytes(&command.origin, sizeof(command.origin));
     command.origin |= 1; /* 0 is reserved for the core */

@@ -7,14 +7,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
+#include "base/rfc3339.h"
+#include "proto/file_names.h"
 
 #define EVENTS_MAX 256
 
@@ -25,12 +26,6 @@ struct event {
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the file */
 static size_t recorded; /* how many of its events are in the audit log */
-
-static const char *path_of(const char *data_dir, char out[PATH_MAX])
-{
-    (void)snprintf(out, PATH_MAX, "%s/audit-spool", data_dir);
-    return out;
-}
 
 static int append(int fd, bool is_essential, const struct event *event, struct sr_err *err)
 {
@@ -46,26 +41,24 @@ static int append(int fd, bool is_essential, const struct event *event, struct s
 int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *operation,
                        const char *detail, struct sr_err *err)
 {
-    char path[PATH_MAX];
+    const char *path = SR_PATH(data_dir, SR_FILE_AUDIT_SPOOL);
     struct event event = {0};
     (void)snprintf(event.operation, sizeof(event.operation), "%s", operation);
     (void)snprintf(event.detail, sizeof(event.detail), "%s", detail);
     pthread_mutex_lock(&mutex);
-    int fd = open(path_of(data_dir, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    SR_AUTO(sr_fd_close) int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int status = fd < 0 ? sr_err_errno(err, SR_IO, errno, "open %s", path)
                         : append(fd, is_essential, &event, err);
     pthread_mutex_unlock(&mutex);
-    if (fd >= 0) {
-        close(fd);
-    }
-    return status == SR_OK ? sr_file_sync_dir(data_dir, err) : status;
+    SR_TRY(status);
+    return sr_file_sync_dir(data_dir, err);
 }
 
 /* SR_NOT_FOUND: no event is left, and the file has been deleted. SR_IO. */
 static int read_next(const char *path, struct event *ret)
 {
     pthread_mutex_lock(&mutex);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    SR_AUTO(sr_fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
     int64_t got = fd < 0 ? -errno : sr_file_pread(fd, ret, sizeof(*ret), recorded * sizeof(*ret));
     int status = got == sizeof(*ret) ? SR_OK : SR_IO;
     if (got == -ENOENT || (status != SR_OK && got >= 0 && unlink(path) == 0)) {
@@ -73,9 +66,6 @@ static int read_next(const char *path, struct event *ret)
         status = SR_NOT_FOUND;
     }
     pthread_mutex_unlock(&mutex);
-    if (fd >= 0) {
-        close(fd);
-    }
     ret->operation[sizeof(ret->operation) - 1] = ret->detail[sizeof(ret->detail) - 1] = '\0';
     return status;
 }
@@ -84,10 +74,10 @@ bool sr_audit_spool_drain(const char *data_dir,
                           bool (*record)(void *arg, const char *operation, const char *detail),
                           void *arg)
 {
-    char path[PATH_MAX];
+    const char *path = SR_PATH(data_dir, SR_FILE_AUDIT_SPOOL);
     struct event event = {0};
     int status = SR_OK;
-    while ((status = read_next(path_of(data_dir, path), &event)) == SR_OK) {
+    while ((status = read_next(path, &event)) == SR_OK) {
         /* The disk is untrusted: write access to it must not allow forging other kinds of
          * entries. */
         if (strncmp(event.operation, "node.", 5) == 0 &&
@@ -101,8 +91,8 @@ bool sr_audit_spool_drain(const char *data_dir,
 
 const char *sr_audit_spool_now(char out[SR_AUDIT_SPOOL_TIME_BYTES])
 {
-    struct tm parts;
-    (void)strftime(out, SR_AUDIT_SPOOL_TIME_BYTES, "at %FT%TZ",
-                   gmtime_r(&(time_t){time(NULL)}, &parts));
+    char now[SR_RFC3339_CHARS];
+    (void)snprintf(out, SR_AUDIT_SPOOL_TIME_BYTES, "at %.28s",
+                   sr_rfc3339_text(sr_clock_wall_ms() / 1000 * 1000, now));
     return out;
 }

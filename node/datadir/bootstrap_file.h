@@ -28,7 +28,7 @@ struct sr_bootstrap_state {
  * configuration with the hash @config_id. */
 uint64_t sr_bootstrap_cluster_id(uint64_t config_id, const struct sr_incarnations *initial);
 
-/* SR_NOT_FOUND (without @err), SR_CORRUPT, SR_IO. */
+/* SR_NOT_FOUND, SR_CORRUPT, SR_IO. */
 int sr_bootstrap_file_read(const char *dir, struct sr_bootstrap_state *ret, struct sr_err *err);
 /* These durably write or remove the bootstrap file. Errors: SR_IO, SR_NO_SPACE. Removing a missing
  * file succeeds. */

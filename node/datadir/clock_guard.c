@@ -1,31 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Advances the reference time that detects clock jumps (base/clock.h), once per second. DIR/clock
- * is plaintext and big-endian: the reference u64, CRC-32 u32. A restart loses up to
- * SAVE_INTERVAL_MS of it, which is well within the tolerance.
+ * stores it. A restart loses up to SAVE_INTERVAL_MS of it, which is well within the tolerance.
  */
 #include "node/datadir/clock_guard.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/clock.h"
-#include "base/crc32.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/worker.h"
+#include "node/datadir/message_file.h"
 
 #define TICK_MS          UINT64_C(1000)
 #define SAVE_INTERVAL_MS UINT64_C(300000)
-#define FILE_BYTES       12
 
 struct sr_clock_guard {
-    char path[PATH_MAX + 8];
+    char dir[PATH_MAX];
     _Atomic uint64_t confirmed_ms;
     uint64_t reference_ms;
     uint64_t saved_ms;  /* the reference at the last attempt to save it */
@@ -35,33 +29,26 @@ struct sr_clock_guard {
 };
 
 /* The saved reference; 0: none. */
-static uint64_t load(const char *path)
+static uint64_t load(const char *dir)
 {
-    uint8_t bytes[FILE_BYTES];
-    int64_t size = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        size = sr_file_pread(fd, bytes, sizeof(bytes), 0);
-        (void)close(fd);
-    } else if (errno == ENOENT) {
-        return 0;
+    SR_AUTO_PTR(sr_message_free) Strongroom__ClockFile *file = NULL;
+    struct sr_err err = {0};
+    int status = sr_message_file_read(dir, SR_FILE_CLOCK, &strongroom__clock_file__descriptor, NULL,
+                                      &file, &err);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        sr_log(SR_LOG_WARN, "node", "failed to read the reference time; trusting the wall clock",
+               "reason=\"%s\"", err.text);
     }
-    if (size == FILE_BYTES && sr_get_u32(bytes + 8) == sr_crc32(bytes, 8)) {
-        return sr_get_u64(bytes);
-    }
-    sr_log(SR_LOG_WARN, "node", "failed to read the reference time; trusting the wall clock",
-           "path=\"%s\"", path);
-    return 0;
+    return file != NULL ? file->reference_ms : 0;
 }
 
 static void save(struct sr_clock_guard *guard)
 {
-    uint8_t bytes[FILE_BYTES];
     struct sr_err err = {0};
-    sr_put_u64(bytes, guard->reference_ms);
-    sr_put_u32(bytes + 8, sr_crc32(bytes, 8));
+    Strongroom__ClockFile file = STRONGROOM__CLOCK_FILE__INIT;
+    file.reference_ms = guard->reference_ms;
     guard->saved_ms = guard->reference_ms;
-    if (sr_file_replace(guard->path, bytes, sizeof(bytes), &err) != SR_OK) {
+    if (sr_message_file_write(guard->dir, SR_FILE_CLOCK, &file.base, &err) != SR_OK) {
         sr_log(SR_LOG_WARN, "node", "failed to save the reference time for clock jump detection",
                "reason=\"%s\"", err.text);
     }
@@ -110,9 +97,9 @@ struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
                                             const struct sr_config *config)
 {
     struct sr_clock_guard *guard = sr_zalloc(sizeof(*guard));
-    (void)snprintf(guard->path, sizeof(guard->path), "%s/clock", dir->path);
+    memcpy(guard->dir, dir->path, sizeof(guard->dir));
     sr_clock_guard_configure(guard, config);
-    guard->saved_ms = load(guard->path);
+    guard->saved_ms = load(guard->dir);
     uint64_t wall_ms = sr_clock_wall_ms();
     guard->reference_ms = guard->saved_ms != 0 ? guard->saved_ms : wall_ms;
     sr_commit_clock_set_downtime(wall_ms > guard->reference_ms ? wall_ms - guard->reference_ms : 0);

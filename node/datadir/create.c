@@ -12,21 +12,14 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "node/consensus/core/log_start.h"
 #include "node/datadir/joined.h"
+#include "proto/message.h"
 #include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/state.h"
-
-static uint64_t generate_id(void)
-{
-    uint64_t id = 0;
-    while (id == 0) {
-        sr_random_bytes(&id, sizeof(id));
-    }
-    return id;
-}
 
 /* ---- Identity ---- */
 
@@ -55,7 +48,7 @@ static size_t reserve_slots(const struct sr_config *config,
         const struct sr_config_member *member = &config->cluster.members[i];
         if (member != own) {
             Strongroom__MemberInfo *slot = &ret[count++];
-            describe_member(member, generate_id(), slot);
+            describe_member(member, sr_random_id(), slot);
             slot->standby = own->standby ? slot->region[0] != 0 &&
                                                strcmp(slot->region, sr_config_region(own)) != 0
                                          : member->standby;
@@ -120,10 +113,9 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
     joined.cluster_id = create->cluster_id;
     joined.member_id = create->member_id;
     joined.membership = &membership;
-    size_t size = strongroom__membership__get_packed_size(&membership);
-    strongroom__membership__pack(&membership, sr_buf_extend(&create->membership, size));
-    int status = sr_joined_write(create->path, &joined, err);
-    return status == SR_OK ? sr_joined_apply(create->config, &joined, err) : status;
+    sr_message_append(&create->membership, &membership.base);
+    SR_TRY(sr_joined_write(create->path, &joined, err));
+    return sr_joined_apply(create->config, &joined, err);
 }
 
 /* ---- Starting ---- */
@@ -155,31 +147,29 @@ static struct sr_audit_origin origin_of(const struct sr_config *config)
     return origin;
 }
 
+static int open_directory(struct sr_create *create, const struct sr_create_source *from,
+                          struct sr_err *err)
+{
+    SR_TRY(write_identity(create, from, err));
+    sr_log_configuration(&create->member_id, 1, &create->configuration);
+    return sr_datadir_open(create->config, &create->dir, err);
+}
+
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     const struct sr_destination *dest, struct sr_create_source from,
                     struct sr_err *err)
 {
     *create = (struct sr_create){.config = config,
                                  .dest = dest,
-                                 .cluster_id = generate_id(),
-                                 .member_id = generate_id(),
+                                 .cluster_id = sr_random_id(),
+                                 .member_id = sr_random_id(),
                                  .origin = origin_of(config),
                                  .dir = {.lock_fd = -1}};
     char *data_dir = config->data_dir;
-    if (snprintf(create->path, sizeof(create->path), "%s/new", dest->work) >=
-        (int)sizeof(create->path)) {
-        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
-    }
-    int status = sr_destination_check(dest, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    sr_path_join(create->path, dest->work, "new");
+    SR_TRY(sr_destination_check(dest, err));
     config->data_dir = create->path;
-    status = write_identity(create, &from, err);
-    if (status == SR_OK) {
-        sr_log_configuration(&create->member_id, 1, &create->configuration);
-        status = sr_datadir_open(config, &create->dir, err);
-    }
+    int status = open_directory(create, &from, err);
     config->data_dir = data_dir;
     return status;
 }
@@ -209,16 +199,14 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
                                        /* Its writer has just checked all of it. */
                                        .check_bytes_max = create->config->storage.start_check_bytes,
                                        .must_exist = true};
-    struct sr_store *store = NULL;
-    int status = sr_store_open(&options, &store, err);
-    if (status == SR_OK) {
-        status = create->skips_revisions ? sr_store_skip_offline(store, create->origin.time_ms, err)
-                                         : SR_OK;
-        status = status == SR_OK ? sr_audit_record_origin(store, &create->origin, err) : status;
-        sr_store_point(store, ret);
-        sr_store_close(store);
+    SR_AUTO_PTR(sr_store_close) struct sr_store *store = NULL;
+    SR_TRY(sr_store_open(&options, &store, err));
+    if (create->skips_revisions) {
+        SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, err));
     }
-    return status;
+    SR_TRY(sr_audit_record_origin(store, &create->origin, err));
+    sr_store_point(store, ret);
+    return SR_OK;
 }
 
 static int make_log(const struct sr_create *create, const struct sr_store_point *point,
@@ -229,30 +217,21 @@ static int make_log(const struct sr_create *create, const struct sr_store_point 
                                          .cluster_id = create->dir.cluster_id,
                                          .member_id = create->dir.member_id};
     struct sr_raftlog_state state;
-    struct sr_raftlog *log = NULL;
-    int status = sr_raftlog_open(&options, &log, &state, err);
-    if (status == SR_OK) {
-        status = sr_log_start_after(log, &state, point, err);
-    }
-    sr_raftlog_close(log);
-    return status;
+    SR_AUTO_PTR(sr_raftlog_close) struct sr_raftlog *log = NULL;
+    SR_TRY(sr_raftlog_open(&options, &log, &state, err));
+    return sr_log_start_after(log, &state, point, err);
 }
 
 int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err)
 {
     sr_check(create->dir.lock_fd >= 0); /* between begin and finish */
-    struct sr_store_point point = {0};
-    int status = finish_state(create, &point, err);
-    if (status == SR_OK) {
-        status = make_log(create, &point, err);
-    }
-    if (status == SR_OK) {
-        status = sr_datadir_mark_started(&create->dir, err);
-    }
+    SR_TRY(finish_state(create, ret_point, err));
+    int status = make_log(create, ret_point, err);
+    sr_buf_close(&ret_point->configuration);
+    SR_TRY(status);
+    SR_TRY(sr_datadir_mark_started(&create->dir, err));
     sr_datadir_close(&create->dir);
-    sr_buf_close(&point.configuration);
-    *ret_point = point;
-    return status == SR_OK ? sr_destination_install(create->dest, create->path, err) : status;
+    return sr_destination_install(create->dest, create->path, err);
 }
 
 void sr_create_close(struct sr_create *create)

@@ -22,16 +22,9 @@
 #include "node/datadir/format.h"
 #include "node/datadir/joined.h"
 #include "node/datadir/lock.h"
+#include "proto/file_names.h"
 #include "proto/lineage.h"
-
-static int join_path(char *out, const char *dir, const char *name, struct sr_err *err)
-{
-    int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
-    if (size < 0 || size >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
-    }
-    return SR_OK;
-}
+#include "proto/message.h"
 
 /* Makes Btrfs overwrite new files below @path in place, like `chattr +C`. Otherwise even a vote
  * needs free space, and a shredded file keeps its old blocks. Other file systems reject this. */
@@ -62,16 +55,8 @@ static int make_dir(const char *path, struct sr_err *err)
  * directory was created by another user. */
 static int sync_name(const char *path, struct sr_err *err)
 {
-    char parent[PATH_MAX];
-    int status = join_path(parent, path, "..", err);
-    return status == SR_OK && access(parent, R_OK | W_OK) == 0 ? sr_file_sync_dir(parent, err)
-                                                               : status;
-}
-
-static bool exists(const char *dir, const char *name)
-{
-    char path[PATH_MAX];
-    return join_path(path, dir, name, NULL) == SR_OK && access(path, F_OK) == 0;
+    const char *parent = SR_PATH(path, "..");
+    return access(parent, R_OK | W_OK) == 0 ? sr_file_sync_dir(parent, err) : SR_OK;
 }
 
 /* ---- Creation and opening ---- */
@@ -122,27 +107,23 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
 static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
 {
     Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
-    Strongroom__JoinReply *joined = NULL;
-    int status = sr_joined_read(dir->path, &joined, err);
-    if (status == SR_OK) {
-        file.lineage = joined->membership->lineage;
-        file.dismissed = joined->membership->dismissed;
-        file.n_dismissed = joined->membership->n_dismissed;
-        status = file.lineage != NULL || file.n_dismissed > 0
-                     ? sr_lineage_file_write(dir->path, &file, err)
-                     : SR_OK;
-        strongroom__join_reply__free_unpacked(joined, NULL);
-    }
-    return status;
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
+    SR_TRY(sr_joined_read(dir->path, &joined, err));
+    file.lineage = joined->membership->lineage;
+    file.dismissed = joined->membership->dismissed;
+    file.n_dismissed = joined->membership->n_dismissed;
+    return file.lineage != NULL || file.n_dismissed > 0
+               ? sr_lineage_file_write(dir->path, &file, err)
+               : SR_OK;
 }
 
 /* Gives a new directory the identity that a join or a completed bootstrap has left in it. */
 static int load_identity(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
-    if (config->cluster.joined && exists(dir->path, "joined")) {
-        int status = copy_joined_lineage(dir, err);
-        return status == SR_OK ? generate_incarnation(&dir->incarnation, err) : status;
+    if (config->cluster.joined && sr_file_exists(dir->path, SR_FILE_JOINED)) {
+        SR_TRY(copy_joined_lineage(dir, err));
+        return generate_incarnation(&dir->incarnation, err);
     }
     int status = sr_bootstrap_file_read(dir->path, &state, err);
     if (status != SR_OK && status != SR_NOT_FOUND) {
@@ -161,26 +142,24 @@ static int load_identity(struct sr_datadir *dir, const struct sr_config *config,
 static int initialize(struct sr_datadir *dir, const struct sr_config *config,
                       const char *keyring_path, const uint8_t *master_key, struct sr_err *err)
 {
-    int status = load_identity(dir, config, err);
-    if (status == SR_OK && unlink(keyring_path) != 0 && errno != ENOENT) {
+    SR_TRY(load_identity(dir, config, err));
+    if (unlink(keyring_path) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", keyring_path);
     }
-    if (status == SR_OK) {
-        status = sr_keyring_create(keyring_path, master_key, dir->cluster_id, dir->member_id, err);
-    }
-    return status != SR_OK ? status : sr_format_write(dir, err);
+    SR_TRY(sr_keyring_create(keyring_path, master_key, dir->cluster_id, dir->member_id, err));
+    return sr_format_write(dir, err);
 }
 
 static int check_files(const struct sr_datadir *dir, struct sr_err *err)
 {
     const char *missing = NULL;
-    if (!exists(dir->path, "keyring")) {
-        missing = "keyring";
-    } else if (dir->started && !exists(dir->log_path, "vote")) {
-        missing = "log/vote";
-    } else if (dir->started && !exists(dir->state_path, "data.mdb") &&
-               !exists(dir->path, "incoming/complete")) {
-        missing = "state/data.mdb";
+    if (!sr_file_exists(dir->path, SR_FILE_KEYRING)) {
+        missing = SR_FILE_KEYRING;
+    } else if (dir->started && !sr_file_exists(dir->log_path, SR_FILE_VOTE)) {
+        missing = SR_DIR_LOG "/" SR_FILE_VOTE;
+    } else if (dir->started && !sr_file_exists(dir->state_path, SR_FILE_DATABASE) &&
+               !sr_file_exists(dir->path, SR_DIR_INCOMING "/" SR_FILE_COMPLETE)) {
+        missing = SR_DIR_STATE "/" SR_FILE_DATABASE;
     }
     if (missing == NULL) {
         return SR_OK;
@@ -195,74 +174,63 @@ static int check_files(const struct sr_datadir *dir, struct sr_err *err)
 static int inspect(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     int status = sr_format_read(dir, err);
-    if (status == SR_NOT_FOUND &&
-        (exists(dir->log_path, "vote") || exists(dir->state_path, "data.mdb"))) {
+    if (status == SR_NOT_FOUND && (sr_file_exists(dir->log_path, SR_FILE_VOTE) ||
+                                   sr_file_exists(dir->state_path, SR_FILE_DATABASE))) {
         return sr_err_set(err, SR_CORRUPT, "data_dir %s has data but no format file", dir->path);
     }
-    status = status == SR_OK ? check_identity(dir, config, err) : status;
-    return status == SR_OK ? check_files(dir, err) : status;
+    SR_TRY(status);
+    SR_TRY(check_identity(dir, config, err));
+    return check_files(dir, err);
 }
 
 static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     struct sr_master_key_source source = sr_config_master_key(config);
-    char path[PATH_MAX];
-    struct sr_master_keys *master_keys = NULL;
-    int status = join_path(path, dir->path, "keyring", err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_master_keys_load(&source, NULL, &master_keys, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = inspect(dir, config, err);
+    const char *path = SR_PATH(dir->path, SR_FILE_KEYRING);
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *master_keys = NULL;
+    SR_TRY(sr_master_keys_load(&source, NULL, &master_keys, err));
+    int status = inspect(dir, config, err);
     if (status == SR_NOT_FOUND) {
         status = initialize(dir, config, path, master_keys->keys[0], err);
     }
+    SR_TRY(status);
     /* A process that died may have replaced the keyring without a sync. */
-    status = status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
+    SR_TRY(sr_file_sync_dir(dir->path, err));
     /* Otherwise a directory that loses its data could start again under the same incarnation. */
-    status = status == SR_OK ? sr_bootstrap_file_remove(dir->path, err) : status;
-    if (status == SR_OK) {
-        status = sr_keyring_unlock(path, master_keys, dir->cluster_id, dir->member_id,
-                                   &dir->keyring, err);
-    }
-    sr_master_keys_free(master_keys);
-    return status;
+    SR_TRY(sr_bootstrap_file_remove(dir->path, err));
+    return sr_keyring_unlock(path, master_keys, dir->cluster_id, dir->member_id, &dir->keyring,
+                             err);
 }
 
-static int describe(const struct sr_config *config, struct sr_datadir *dir, struct sr_err *err)
+static void describe(const struct sr_config *config, struct sr_datadir *dir)
 {
     *dir = (struct sr_datadir){
         .lock_fd = -1, .cluster_id = config->cluster.id, .member_id = sr_config_self(config)->id};
     snprintf(dir->cluster_name, sizeof(dir->cluster_name), "%s",
              config->cluster.name ? config->cluster.name : "?");
     snprintf(dir->path, sizeof(dir->path), "%s", config->data_dir);
-    int status = join_path(dir->log_path, config->data_dir, "log", err);
-    return status == SR_OK ? join_path(dir->state_path, config->data_dir, "state", err) : status;
+    sr_path_join(dir->log_path, config->data_dir, SR_DIR_LOG);
+    sr_path_join(dir->state_path, config->data_dir, SR_DIR_STATE);
 }
 
 int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
 {
-    int status = describe(config, ret_dir, err);
-    return status == SR_OK ? inspect(ret_dir, config, err) : status;
+    describe(config, ret_dir);
+    return inspect(ret_dir, config, err);
 }
 
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
 {
-    struct sr_datadir dir;
-    int status = describe(config, &dir, err);
-    if (status != SR_OK || (status = make_dir(dir.path, err)) != SR_OK ||
-        (status = sr_datadir_lock(dir.path, &dir.lock_fd, err)) != SR_OK ||
-        (status = make_dir(dir.log_path, err)) != SR_OK ||
-        (status = make_dir(dir.state_path, err)) != SR_OK ||
-        (status = open_keyring(&dir, config, err)) != SR_OK ||
-        (status = sr_datadir_read_lineage(&dir, err)) != SR_OK) {
-        sr_datadir_close(&dir);
-        return status;
-    }
+    SR_AUTO(sr_datadir_close) struct sr_datadir dir = {.lock_fd = -1};
+    describe(config, &dir);
+    SR_TRY(make_dir(dir.path, err));
+    SR_TRY(sr_datadir_lock(dir.path, &dir.lock_fd, err));
+    SR_TRY(make_dir(dir.log_path, err));
+    SR_TRY(make_dir(dir.state_path, err));
+    SR_TRY(open_keyring(&dir, config, err));
+    SR_TRY(sr_datadir_read_lineage(&dir, err));
     *ret_dir = dir;
+    dir = (struct sr_datadir){.lock_fd = -1}; /* SR_TAKE would leave descriptor 0 */
     return SR_OK;
 }
 
@@ -270,23 +238,23 @@ int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
                                struct sr_bootstrap_state *ret, struct sr_err *err)
 {
     struct sr_datadir dir;
-    int status = describe(config, &dir, err);
-    if (status != SR_OK || (status = make_dir(dir.path, err)) != SR_OK ||
-        (status = sr_datadir_lock(dir.path, ret_lock_fd, err)) != SR_OK) {
-        return status;
-    }
-    status = config->cluster.joined ? SR_OK : inspect(&dir, config, err);
+    describe(config, &dir);
+    SR_TRY(make_dir(dir.path, err));
+    SR_TRY(sr_datadir_lock(dir.path, ret_lock_fd, err));
+    int status = config->cluster.joined ? SR_OK : inspect(&dir, config, err);
     if (status != SR_NOT_FOUND) {
-        return status == SR_OK ? SR_EXISTS : status;
+        SR_TRY(status);
+        return SR_EXISTS;
     }
     status = sr_bootstrap_file_read(dir.path, ret, err);
     if (status == SR_NOT_FOUND) {
         *ret = (struct sr_bootstrap_state){0};
         status = generate_incarnation(&ret->incarnation, err);
     }
+    SR_TRY(status);
     /* A process that died may have written the file without a sync, so it is written again. */
-    status = status == SR_OK ? sr_bootstrap_file_write(dir.path, ret, err) : status;
-    return status == SR_OK ? sync_name(dir.path, err) : status;
+    SR_TRY(sr_bootstrap_file_write(dir.path, ret, err));
+    return sync_name(dir.path, err);
 }
 
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,
@@ -308,21 +276,19 @@ int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *re
 int sr_datadir_read_lineage(struct sr_datadir *dir, struct sr_err *err)
 {
     Strongroom__V1__LineageFile *file = NULL;
-    int status = sr_lineage_file_read(dir->path, &file, err);
-    if (status == SR_OK) {
-        const Strongroom__Promotion *promotion = sr_lineage_last(file->lineage);
-        dir->current_cluster_id = promotion != NULL ? promotion->cluster_id : dir->cluster_id;
-        sr_lineage_file_free(dir->lineage);
-        dir->lineage = file;
-    }
-    return status;
+    SR_TRY(sr_lineage_file_read(dir->path, &file, err));
+    const Strongroom__Promotion *promotion = sr_lineage_last(file->lineage);
+    dir->current_cluster_id = promotion != NULL ? promotion->cluster_id : dir->cluster_id;
+    sr_lineage_file_free(dir->lineage);
+    dir->lineage = file;
+    return SR_OK;
 }
 
 int sr_datadir_set_lineage(struct sr_datadir *dir, const Strongroom__V1__LineageFile *file,
                            struct sr_err *err)
 {
-    int status = sr_lineage_file_write(dir->path, file, err);
-    return status == SR_OK ? sr_datadir_read_lineage(dir, err) : status;
+    SR_TRY(sr_lineage_file_write(dir->path, file, err));
+    return sr_datadir_read_lineage(dir, err);
 }
 
 int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err)
@@ -343,12 +309,8 @@ int sr_datadir_mark_removed(struct sr_datadir *dir, struct sr_err *err)
 
 int sr_datadir_mark_diverged(const struct sr_datadir *dir, const char *reason, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    int status = join_path(path, dir->path, "diverged", err);
-    if (status == SR_OK) {
-        status = sr_file_write(path, reason, strlen(reason), err);
-    }
-    return status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
+    SR_TRY(sr_file_write(SR_PATH(dir->path, SR_FILE_DIVERGED), reason, strlen(reason), err));
+    return sr_file_sync_dir(dir->path, err);
 }
 
 void sr_datadir_record_failure(struct sr_datadir *dir, const struct sr_err *failure)
@@ -372,8 +334,5 @@ void sr_datadir_close(struct sr_datadir *dir)
     dir->keyring = NULL;
     sr_lineage_file_free(dir->lineage);
     dir->lineage = NULL;
-    if (dir->lock_fd >= 0) {
-        close(dir->lock_fd);
-        dir->lock_fd = -1;
-    }
+    sr_fd_close(&dir->lock_fd);
 }

@@ -1,22 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens and checks a node's data directory:
- *
- *   DIR/format         format number, flags, cluster and member IDs (plaintext)
- *   DIR/lock           held while a node runs on it
- *   DIR/bootstrap      only before the directory is initialized (node/datadir/bootstrap_file.h)
- *   DIR/keyring        data keys, wrapped by the master key
- *   DIR/log/           the Raft log (storage/raftlog/raftlog.h)
- *   DIR/state/         LMDB (storage/mvcc/store.h)
- *   DIR/incoming/      a snapshot that will replace the state (node/datadir/install.h)
- *   DIR/reencrypt/     a copy of the state under a new data key (node/encryption/reencrypt.h)
- *   DIR/key-uses       how often the active data key has been used (plaintext)
- *   DIR/clock          the reference for the wall clock (node/datadir/clock_guard.h)
- *   DIR/diverged       only after the leader's log conflicted with committed entries: the reason
- *   DIR/lineage        only after a promotion has begun (node/datadir/lineage_file.h)
- *   DIR/rewrap         only during a master key rotation (node/datadir/rewrap_request.h)
- *   DIR/sealed         only while the node is sealed (node/datadir/seal_marker.h)
- *   DIR/restore-test/  the work directory of restore tests (node/backup/restore_test)
+ * Opens and checks a node's data directory. docs/architecture.md describes its files, and
+ * proto/file_names.h names them.
  *
  * A new directory is created in this order: subdirectories, keyring, format file. The format file
  * records when the log has been started. From then on a missing file means data loss, and the node

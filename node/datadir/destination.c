@@ -17,18 +17,12 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "proto/file_names.h"
 
 /* On a mounted disk, directories with this prefix hold what was moved aside. */
 #define ASIDE_PREFIX "before."
 #define LINKS_MAX    40
 #define DEPTH_MAX    8 /* more than a data directory has */
-
-static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
-{
-    return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
-               ? SR_OK
-               : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
-}
 
 /* ---- Resolving ---- */
 
@@ -41,7 +35,7 @@ static void strip_slashes(char *path)
 }
 
 /* Replace @path, which is a link, by its target, @to. */
-static int follow_one(char path[PATH_MAX], const char *to, struct sr_err *err)
+static void follow_one(char path[PATH_MAX], const char *to)
 {
     char next[PATH_MAX];
     char *slash = strrchr(path, '/');
@@ -49,14 +43,10 @@ static int follow_one(char path[PATH_MAX], const char *to, struct sr_err *err)
         snprintf(next, sizeof(next), "%s", to);
     } else {
         *slash = 0;
-        int status = join_path(next, path, to, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        sr_path_join(next, path, to);
     }
     memcpy(path, next, sizeof(next));
     strip_slashes(path);
-    return SR_OK;
 }
 
 /* Follow all links. The last target may be missing: a directory is made there later. */
@@ -66,12 +56,10 @@ static int follow(char path[PATH_MAX], struct sr_err *err)
     ssize_t size = 0;
     for (int i = 0; (size = readlink(path, to, sizeof(to) - 1)) >= 0; i++) {
         to[size] = 0;
-        int status = i < LINKS_MAX ? follow_one(path, to, err)
-                                   : sr_err_set(err, SR_INVALID,
-                                                "%s: too many levels of symbolic links", path);
-        if (status != SR_OK) {
-            return status;
+        if (i == LINKS_MAX) {
+            return sr_err_set(err, SR_INVALID, "%s: too many levels of symbolic links", path);
         }
+        follow_one(path, to);
     }
     return SR_OK;
 }
@@ -79,7 +67,6 @@ static int follow(char path[PATH_MAX], struct sr_err *err)
 /* Whether @path is another disk, or a bind mount, as in containers. Neither can be renamed. */
 static bool is_mounted(const char *path)
 {
-    char parent[PATH_MAX];
     struct stat own;
     struct stat above;
     struct statx more;
@@ -87,16 +74,14 @@ static bool is_mounted(const char *path)
         (more.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0) {
         return (more.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
     }
-    return join_path(parent, path, "..", NULL) == SR_OK && stat(path, &own) == 0 &&
-           stat(parent, &above) == 0 && own.st_dev != above.st_dev;
+    return stat(path, &own) == 0 && stat(SR_PATH(path, ".."), &above) == 0 &&
+           own.st_dev != above.st_dev;
 }
 
 /* The service's user owns /var/lib/strongroom, and cannot rename it either. */
 static bool is_parent_read_only(const char *path)
 {
-    char parent[PATH_MAX];
-    return access(path, W_OK) == 0 && join_path(parent, path, "..", NULL) == SR_OK &&
-           access(parent, W_OK) != 0;
+    return access(path, W_OK) == 0 && access(SR_PATH(path, ".."), W_OK) != 0;
 }
 
 static void find_owner(struct sr_destination *dest, const char *master_key_file)
@@ -160,8 +145,8 @@ static int for_each_entry(const struct sr_destination *dest, const char *dir,
     }
     int failed = errno;
     closedir(stream);
-    return status == SR_OK && failed != 0 ? sr_err_errno(err, SR_IO, failed, "read %s", dir)
-                                          : status;
+    SR_TRY(status);
+    return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, failed, "read %s", dir);
 }
 
 static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name,
@@ -256,22 +241,17 @@ int sr_destination_chown(const struct sr_destination *dest, const char *path, st
 static int move_one(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
                     struct sr_err *err)
 {
-    char from[PATH_MAX];
-    char to[PATH_MAX];
+    const char *from = SR_PATH(dir, name);
+    const char *to = SR_PATH(arg, name);
     (void)dest;
-    int status = join_path(from, dir, name, err);
-    if (status == SR_OK) {
-        status = join_path(to, arg, name, err);
-    }
-    return status == SR_OK && rename(from, to) != 0
-               ? sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to)
-               : status;
+    return rename(from, to) == 0 ? SR_OK
+                                 : sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to);
 }
 
 static int move_except_format(const struct sr_destination *dest, const char *dir, const char *name,
                               void *arg, struct sr_err *err)
 {
-    return strcmp(name, "format") == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
+    return strcmp(name, SR_FILE_FORMAT) == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
 }
 
 /* Move the format file last: without it, this is no data directory. */
@@ -279,24 +259,18 @@ static int move_contents(const struct sr_destination *dest, const char *from, st
 {
     char to[PATH_MAX];
     memcpy(to, dest->path, sizeof(to));
-    int status = for_each_entry(dest, from, move_except_format, to, err);
-    if (status == SR_OK) {
-        status = sr_file_sync_dir(to, err);
-    }
-    if (status == SR_OK) {
-        status = move_one(dest, from, "format", to, err);
-    }
-    return status == SR_OK ? sr_file_sync_dir(to, err) : status;
+    SR_TRY(for_each_entry(dest, from, move_except_format, to, err));
+    SR_TRY(sr_file_sync_dir(to, err));
+    SR_TRY(move_one(dest, from, SR_FILE_FORMAT, to, err));
+    return sr_file_sync_dir(to, err);
 }
 
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err)
 {
-    int status = sr_destination_check(dest, err);
-    if (status == SR_OK) {
-        status = sr_destination_chown(dest, from, err);
-    }
-    if (status != SR_OK || dest->is_mount) {
-        return status == SR_OK ? move_contents(dest, from, err) : status;
+    SR_TRY(sr_destination_check(dest, err));
+    SR_TRY(sr_destination_chown(dest, from, err));
+    if (dest->is_mount) {
+        return move_contents(dest, from, err);
     }
     if (chmod(from, dest->mode) != 0 || rename(from, dest->path) != 0) {
         return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, dest->path);
@@ -324,9 +298,9 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
     time_t now = time(NULL);
     bool has_entries = false;
     ret[0] = 0;
-    int status = for_each_entry(dest, dest->path, stop_at_first, &has_entries, err);
-    if (status != SR_OK || !has_entries) {
-        return status;
+    SR_TRY(for_each_entry(dest, dest->path, stop_at_first, &has_entries, err));
+    if (!has_entries) {
+        return SR_OK;
     }
     gmtime_r(&now, &utc);
     strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &utc);
@@ -372,7 +346,6 @@ int sr_destination_restore_owner(const char *data_dir, const char *master_key_fi
                                  struct sr_err *err)
 {
     struct sr_destination dest;
-    int status = sr_destination_resolve(data_dir, master_key_file, "checking", &dest, err);
-    return status == SR_OK && dest.owner != 0 ? sr_destination_chown(&dest, dest.path, err)
-                                              : status;
+    SR_TRY(sr_destination_resolve(data_dir, master_key_file, "checking", &dest, err));
+    return dest.owner != 0 ? sr_destination_chown(&dest, dest.path, err) : SR_OK;
 }

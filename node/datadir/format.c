@@ -10,14 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/crc32.h"
 #include "base/file.h"
+#include "proto/file_names.h"
 #include "proto/level.h"
 
-#define PATH_BYTES      (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
 #define FORMAT_NUMBER   2
 #define FORMAT_TEXT_MAX 1024
 #define NAME_FIELD      "\ncluster_name="
@@ -26,7 +25,6 @@
 int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
 {
     char text[FORMAT_TEXT_MAX];
-    char path[PATH_BYTES];
     sr_check(dir->incarnation != 0);
     snprintf(text, sizeof(text),
              "strongroom data directory\n"
@@ -41,30 +39,8 @@ int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
                                  dir->initial.values[i]);
     }
     snprintf(text + size, sizeof(text) - size, CHECKSUM_LINE "\n", sr_crc32(text, size));
-    snprintf(path, sizeof(path), "%s/format", dir->path);
+    const char *path = SR_PATH(dir->path, SR_FILE_FORMAT);
     return sr_file_replace(path, text, strlen(text), err);
-}
-
-/* SR_NOT_FOUND (without @err) when there is none. */
-static int read_format_text(const struct sr_datadir *dir, char *text, struct sr_err *err)
-{
-    char path[PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/format", dir->path);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 && errno == ENOENT) {
-        return SR_NOT_FOUND;
-    }
-    if (fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", path);
-    }
-    ssize_t size = read(fd, text, FORMAT_TEXT_MAX - 1);
-    int failed = size < 0 ? errno : 0;
-    close(fd);
-    if (failed != 0) {
-        return sr_err_errno(err, SR_IO, failed, "read %s", path);
-    }
-    text[size] = '\0';
-    return SR_OK;
 }
 
 /* Reads the number after "\n<name>=", up to the end of its line. */
@@ -151,7 +127,12 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
 
 int sr_format_read(struct sr_datadir *dir, struct sr_err *err)
 {
-    char text[FORMAT_TEXT_MAX];
-    int status = read_format_text(dir, text, err);
-    return status == SR_OK ? parse(dir, text, err) : status;
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    int status = sr_file_read(SR_PATH(dir->path, SR_FILE_FORMAT), FORMAT_TEXT_MAX - 1, &text, err);
+    if (status == SR_LIMIT) { /* its beginning may still show a newer format */
+        text.data[FORMAT_TEXT_MAX - 1] = '\0';
+    } else {
+        SR_TRY(status);
+    }
+    return parse(dir, (const char *)text.data, err);
 }

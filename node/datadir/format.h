@@ -9,7 +9,7 @@
 
 /* Replaces the file in @dir->path by the fields of @dir, durably. SR_IO, SR_NO_SPACE. */
 int sr_format_write(const struct sr_datadir *dir, struct sr_err *err);
-/* Reads the file in @dir->path into the fields of @dir. SR_NOT_FOUND (without @err), SR_FORMAT,
+/* Reads the file in @dir->path into the fields of @dir. SR_NOT_FOUND, SR_FORMAT,
  * SR_CORRUPT, SR_IO. */
 int sr_format_read(struct sr_datadir *dir, struct sr_err *err);
 

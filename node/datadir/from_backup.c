@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
 #include "base/tree.h"
 #include "node/datadir/create.h"
 #include "storage/backup/restore/fetch_all.h"
@@ -19,15 +20,15 @@ static int check_space(struct sr_restore *restore, struct sr_err *err)
     uint64_t reserve = restore->config->storage.disk_reserve_bytes;
     uint64_t needed_bytes = 0;
     uint64_t free_bytes = 0;
-    int status = sr_fetch_space(restore->fetch, plan->steps, plan->step_count, &needed_bytes,
-                                &free_bytes, err);
-    if (status == SR_OK && needed_bytes + reserve > free_bytes) {
+    SR_TRY(sr_fetch_space(restore->fetch, plan->steps, plan->step_count, &needed_bytes, &free_bytes,
+                          err));
+    if (needed_bytes + reserve > free_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
                           "%s: %" PRIu64 " MiB to download, %" PRIu64
                           " MiB reserved, but only %" PRIu64 " MiB free",
                           restore->fetch->dir, needed_bytes >> 20, reserve >> 20, free_bytes >> 20);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
@@ -38,10 +39,9 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
                                .progress = restore->fetched,
                                .arg = restore->arg};
     size_t failed = plan->step_count;
-    int status = check_space(restore, err);
-    if (status == SR_OK) {
-        status = sr_fetch_all(&all, plan->steps, plan->step_count, &failed, err);
-    }
+    restore->failed = NULL;
+    SR_TRY(check_space(restore, err));
+    int status = sr_fetch_all(&all, plan->steps, plan->step_count, &failed, err);
     restore->failed = failed < plan->step_count ? plan->steps[failed] : NULL;
     return status;
 }
@@ -89,11 +89,7 @@ static void describe_origin(const struct sr_restore *restore, struct sr_audit_or
 /* Deletes what an interrupted attempt has built, but keeps its downloaded archives. */
 static int clear(const struct sr_restore *restore, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    int size = snprintf(path, sizeof(path), "%s/new", restore->dest->work);
-    return size < (int)sizeof(path)
-               ? sr_tree_remove(path, err)
-               : sr_err_set(err, SR_INVALID, "%s: path is too long", restore->dest->work);
+    return sr_tree_remove(SR_PATH(restore->dest->work, "new"), err);
 }
 
 /* A restore to an earlier point loses writes on purpose, so it measures no recovery point. The
@@ -111,9 +107,9 @@ static Strongroom__Rehearsal describe_rehearsal(const struct sr_restore *restore
     return rehearsal;
 }
 
-int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
+static int create_directory(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
 {
-    struct sr_create create = {.dir = {.lock_fd = -1}};
+    SR_AUTO(sr_create_close) struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_restored created = {0};
     struct sr_store_point point = {0};
     /* Backups have no membership, but their manifests list the cluster's predecessors. */
@@ -124,25 +120,23 @@ int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struc
     previous.n_previous_clusters = newest->n_predecessors;
     Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
     previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;
-    int status = clear(restore, err);
-    if (status == SR_OK) {
-        status = sr_create_begin(&create, restore->config, restore->dest,
-                                 (struct sr_create_source){plan->cluster_id, &previous}, err);
-    }
-    if (status == SR_OK) {
-        describe_origin(restore, &create.origin);
-        status = make_state(restore, &create, &created.result, err);
-    }
-    if (status == SR_OK) {
-        status = sr_create_finish(&create, &point, err);
-    }
+    SR_TRY(clear(restore, err));
+    SR_TRY(sr_create_begin(&create, restore->config, restore->dest,
+                           (struct sr_create_source){plan->cluster_id, &previous}, err));
+    describe_origin(restore, &create.origin);
+    SR_TRY(make_state(restore, &create, &created.result, err));
+    SR_TRY(sr_create_finish(&create, &point, err));
     created.cluster_id = create.cluster_id;
     created.member_id = create.member_id;
-    sr_create_close(&create);
-    if (status != SR_OK) {
-        (void)clear(restore, NULL);
-        return status;
-    }
     *ret = created;
     return SR_OK;
+}
+
+int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
+{
+    int status = create_directory(restore, ret, err);
+    if (status != SR_OK) {
+        (void)clear(restore, NULL);
+    }
+    return status;
 }

@@ -10,31 +10,22 @@ int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *d
                         bool without_digest, bool skips_revisions, struct sr_from_etcd *ret,
                         struct sr_err *err)
 {
-    struct sr_create create = {.dir = {.lock_fd = -1}};
-    struct sr_from_etcd created = {0};
+    SR_AUTO(sr_create_close) struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_store_point point = {0};
-    int status = sr_create_begin(&create, config, dest, (struct sr_create_source){0}, err);
+    SR_TRY(sr_create_begin(&create, config, dest, (struct sr_create_source){0}, err));
     create.origin.operation = "import";
-    if (status == SR_OK) {
-        struct sr_import import = {
-            .fd = fd,
-            .without_digest = without_digest,
-            .patterns = config->policy.erasure.subjects,
-            .pattern_count = config->policy.erasure.subjects_count,
-            .staged = {.writer = sr_create_writer_options(&create),
-                       .configuration = {create.configuration.data, create.configuration.size},
-                       .membership = {create.membership.data, create.membership.size},
-                       .skips_revisions = skips_revisions,
-                       .mark_compacted = skips_revisions,
-                       .origin = create.origin}};
-        status = sr_import_run(&import, &created.result, err);
-    }
-    if (status == SR_OK) {
-        status = sr_create_finish(&create, &point, err);
-    }
-    created.cluster_id = create.cluster_id;
-    created.member_id = create.member_id;
-    sr_create_close(&create);
-    *ret = created;
-    return status;
+    *ret = (struct sr_from_etcd){.cluster_id = create.cluster_id, .member_id = create.member_id};
+    struct sr_import import = {
+        .fd = fd,
+        .without_digest = without_digest,
+        .patterns = config->policy.erasure.subjects,
+        .pattern_count = config->policy.erasure.subjects_count,
+        .staged = {.writer = sr_create_writer_options(&create),
+                   .configuration = {create.configuration.data, create.configuration.size},
+                   .membership = {create.membership.data, create.membership.size},
+                   .skips_revisions = skips_revisions,
+                   .mark_compacted = skips_revisions,
+                   .origin = create.origin}};
+    SR_TRY(sr_import_run(&import, &ret->result, err));
+    return sr_create_finish(&create, &point, err);
 }

@@ -13,12 +13,9 @@ static int copy_chunks(struct sr_snapshot_reader *reader, struct sr_snapshot_wri
                        struct sr_err *err)
 {
     struct sr_snapshot_chunk chunk;
-    int status = sr_snapshot_reader_next(reader, &chunk, err);
-    while (status == SR_OK) {
-        status = sr_snapshot_writer_put(writer, &chunk, err);
-        if (status == SR_OK) {
-            status = sr_snapshot_reader_next(reader, &chunk, err);
-        }
+    int status = SR_OK;
+    while ((status = sr_snapshot_reader_next(reader, &chunk, err)) == SR_OK) {
+        SR_TRY(sr_snapshot_writer_put(writer, &chunk, err));
     }
     return status == SR_NOT_FOUND ? sr_snapshot_writer_finish(writer, err) : status;
 }
@@ -31,40 +28,28 @@ static int make_state(const struct sr_create *create, const struct sr_recovery_s
         .from_cluster_id = source->cluster_id,
         .configuration = {create->configuration.data, create->configuration.size},
         .membership = {create->membership.data, create->membership.size}};
-    struct sr_snapshot_reader *reader = NULL;
-    struct sr_snapshot_writer *writer = NULL;
-    int status = sr_snapshot_reader_open(source->store, &reader, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_open_new_cluster(&options, &new_cluster, &writer, err);
-    }
-    if (status == SR_OK) {
-        status = copy_chunks(reader, writer, err);
-    }
-    sr_snapshot_writer_close(writer);
-    sr_snapshot_reader_close(reader);
-    return status;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO_PTR(sr_snapshot_writer_close) struct sr_snapshot_writer *writer = NULL;
+    SR_TRY(sr_snapshot_reader_open(source->store, &reader, err));
+    SR_TRY(sr_snapshot_writer_open_new_cluster(&options, &new_cluster, &writer, err));
+    return copy_chunks(reader, writer, err);
 }
 
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
                       const struct sr_destination *dest, struct sr_recovered *ret,
                       struct sr_err *err)
 {
-    struct sr_create create = {.dir = {.lock_fd = -1}};
-    struct sr_store_point point = {0};
     SR_SHARED const Strongroom__Membership *previous = sr_store_membership(source->store);
-    int status = sr_create_begin(&create, config, dest,
-                                 (struct sr_create_source){source->cluster_id, previous}, err);
+    SR_AUTO(sr_create_close) struct sr_create create = {.dir = {.lock_fd = -1}};
+    struct sr_store_point point = {0};
+    SR_TRY(sr_create_begin(&create, config, dest,
+                           (struct sr_create_source){source->cluster_id, previous}, err));
     create.skips_revisions = true;
-    if (status == SR_OK) {
-        status = make_state(&create, source, err);
-    }
-    if (status == SR_OK) {
-        status = sr_create_finish(&create, &point, err);
-    }
+    SR_TRY(make_state(&create, source, err));
+    SR_TRY(sr_create_finish(&create, &point, err));
     *ret = (struct sr_recovered){.cluster_id = create.cluster_id,
                                  .member_id = create.member_id,
                                  .index = point.index,
                                  .revision = point.revision};
-    sr_create_close(&create);
-    return status;
+    return SR_OK;
 }

@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
+#include "proto/file_names.h"
 #include "storage/state/state.h"
 
 struct paths {
@@ -31,29 +32,13 @@ struct paths {
     char replaced[PATH_MAX];
 };
 
-static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
+static void paths_of(const struct sr_datadir *dir, struct paths *ret)
 {
-    int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
-    return size >= 0 && size < PATH_MAX ? SR_OK
-                                        : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
-}
-
-static int paths_of(const struct sr_datadir *dir, struct paths *ret, struct sr_err *err)
-{
-    int status = join_path(ret->incoming, dir->path, "incoming", err);
-    if (status == SR_OK) {
-        status = join_path(ret->database, dir->state_path, "data.mdb", err);
-    }
-    if (status == SR_OK) {
-        status = join_path(ret->staged, dir->path, "incoming/state", err);
-    }
-    if (status == SR_OK) {
-        status = join_path(ret->complete, dir->path, "incoming/complete", err);
-    }
-    if (status == SR_OK) {
-        status = join_path(ret->replaced, dir->path, "replaced", err);
-    }
-    return status;
+    sr_path_join(ret->database, dir->state_path, SR_FILE_DATABASE);
+    sr_path_join(ret->incoming, dir->path, SR_DIR_INCOMING);
+    sr_path_join(ret->staged, ret->incoming, SR_DIR_STATE);
+    sr_path_join(ret->complete, ret->incoming, SR_FILE_COMPLETE);
+    sr_path_join(ret->replaced, dir->path, SR_DIR_REPLACED);
 }
 
 static bool exists(const char *path)
@@ -74,7 +59,7 @@ void sr_shred_subject_keys(const char *state_path)
         return;
     }
     for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        int fd = strncmp(entry->d_name, "subjects.", strlen("subjects.")) == 0
+        int fd = strncmp(entry->d_name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0
                      ? openat(dirfd(dir), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
                      : -1;
         if (fd >= 0) {
@@ -112,10 +97,7 @@ static int remove_dir(const char *path, struct sr_err *err)
 int sr_incoming_open(const struct sr_datadir *dir, char ret_path[PATH_MAX], struct sr_err *err)
 {
     struct paths paths;
-    int status = paths_of(dir, &paths, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    paths_of(dir, &paths);
     if (exists(paths.complete)) {
         return sr_err_set(err, SR_EXISTS,
                           "%s: a snapshot is waiting to be installed at the next start",
@@ -126,36 +108,22 @@ int sr_incoming_open(const struct sr_datadir *dir, char ret_path[PATH_MAX], stru
         return sr_err_errno(err, SR_IO, errno, "create %s", paths.staged);
     }
     memcpy(ret_path, paths.staged, sizeof(paths.staged));
-    status = sr_file_sync_dir(paths.incoming, err);
-    return status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
+    SR_TRY(sr_file_sync_dir(paths.incoming, err));
+    return sr_file_sync_dir(dir->path, err);
 }
 
 int sr_incoming_complete(const struct sr_datadir *dir, struct sr_err *err)
 {
     struct paths paths;
-    int status = paths_of(dir, &paths, err);
-    if (status == SR_OK) {
-        status = sr_file_sync_dir(paths.staged, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
-    int fd = open(paths.complete, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "create %s", paths.complete);
-    }
-    int failed = fsync(fd) != 0 ? errno : 0;
-    close(fd);
-    if (failed != 0) {
-        return sr_err_errno(err, SR_IO, failed, "sync %s", paths.complete);
-    }
+    paths_of(dir, &paths);
+    SR_TRY(sr_file_sync_dir(paths.staged, err));
+    SR_TRY(sr_file_write(paths.complete, "", 0, err));
     return sr_file_sync_dir(paths.incoming, err);
 }
 
 bool sr_incoming_is_complete(const struct sr_datadir *dir)
 {
-    struct paths paths;
-    return paths_of(dir, &paths, NULL) == SR_OK && exists(paths.complete);
+    return sr_file_exists(dir->path, SR_DIR_INCOMING "/" SR_FILE_COMPLETE);
 }
 
 /* Deletes the marker file first, so that a crash leaves only an incomplete snapshot. */
@@ -167,21 +135,17 @@ static int discard(const struct sr_datadir *dir, const struct paths *paths, stru
     if (unlink(paths->complete) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", paths->complete);
     }
-    int status = sr_file_sync_dir(paths->incoming, err);
-    if (status == SR_OK) {
-        status = remove_dir(paths->staged, err);
-    }
-    if (status == SR_OK) {
-        status = remove_dir(paths->incoming, err);
-    }
-    return status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
+    SR_TRY(sr_file_sync_dir(paths->incoming, err));
+    SR_TRY(remove_dir(paths->staged, err));
+    SR_TRY(remove_dir(paths->incoming, err));
+    return sr_file_sync_dir(dir->path, err);
 }
 
 int sr_incoming_discard(const struct sr_datadir *dir, struct sr_err *err)
 {
     struct paths paths;
-    int status = paths_of(dir, &paths, err);
-    return status == SR_OK ? discard(dir, &paths, err) : status;
+    paths_of(dir, &paths);
+    return discard(dir, &paths, err);
 }
 
 /* ---- At startup ---- */
@@ -209,12 +173,10 @@ static int read_point(struct installation *installation, const char *path, struc
     struct sr_store *store = NULL;
     options.dir = path;
     options.must_exist = true;
-    int status = sr_store_open(&options, &store, err);
-    if (status == SR_OK) {
-        sr_store_point(store, &installation->point);
-        sr_store_close(store);
-    }
-    return status;
+    SR_TRY(sr_store_open(&options, &store, err));
+    sr_store_point(store, &installation->point);
+    sr_store_close(store);
+    return SR_OK;
 }
 
 static int open_log(struct installation *installation, struct sr_err *err)
@@ -229,41 +191,30 @@ static int swap(struct installation *installation, struct sr_err *err)
 {
     const struct paths *paths = &installation->paths;
     const struct sr_datadir *dir = installation->dir;
-    int status = SR_OK;
     if (!exists(paths->database)) {
-        status = remove_dir(dir->state_path, err);
+        SR_TRY(remove_dir(dir->state_path, err));
     } else {
-        status = remove_dir(paths->replaced, err);
+        SR_TRY(remove_dir(paths->replaced, err));
         step(installation);
-        if (status == SR_OK) {
-            status = move(dir->state_path, paths->replaced, err);
-        }
+        SR_TRY(move(dir->state_path, paths->replaced, err));
         step(installation);
-        if (status == SR_OK) {
-            status = sr_file_sync_dir(dir->path, err);
-        }
+        SR_TRY(sr_file_sync_dir(dir->path, err));
         step(installation);
     }
-    if (status == SR_OK) {
-        status = move(paths->staged, dir->state_path, err);
-    }
+    SR_TRY(move(paths->staged, dir->state_path, err));
     step(installation);
-    if (status == SR_OK) {
-        status = sr_file_sync_dir(dir->path, err);
-    }
-    if (status == SR_OK) {
-        status = sr_file_sync_dir(paths->incoming, err);
-    }
+    SR_TRY(sr_file_sync_dir(dir->path, err));
+    SR_TRY(sr_file_sync_dir(paths->incoming, err));
     step(installation);
-    return status;
+    return SR_OK;
 }
 
 /* Once everything else is durable, deletes the marker file and then the leftovers. */
 static int clean_up(struct installation *installation, struct sr_err *err)
 {
-    int status = discard(installation->dir, &installation->paths, err);
+    SR_TRY(discard(installation->dir, &installation->paths, err));
     step(installation);
-    return status == SR_OK ? remove_dir(installation->paths.replaced, err) : status;
+    return remove_dir(installation->paths.replaced, err);
 }
 
 /* Discards an unusable snapshot. The old state is intact, and startup continues with it. */
@@ -276,20 +227,18 @@ static int reject_snapshot(struct installation *installation, const char *reason
 
 static int activate(struct installation *installation, bool staged, struct sr_err *err)
 {
-    int status = staged ? swap(installation, err) : SR_OK;
-    if (status == SR_OK) {
-        status = sr_log_start_after(installation->log, &installation->log_state,
-                                    &installation->point, err);
+    if (staged) {
+        SR_TRY(swap(installation, err));
     }
+    SR_TRY(
+        sr_log_start_after(installation->log, &installation->log_state, &installation->point, err));
     step(installation);
-    if (status == SR_OK) {
-        sr_log(SR_LOG_INFO, "node", "snapshot installed",
-               "index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64, installation->point.index,
-               installation->point.term, installation->point.revision);
-        status = clean_up(installation, err);
-    }
+    sr_log(SR_LOG_INFO, "node", "snapshot installed",
+           "index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64, installation->point.index,
+           installation->point.term, installation->point.revision);
+    SR_TRY(clean_up(installation, err));
     step(installation);
-    return status;
+    return SR_OK;
 }
 
 static int install(struct installation *installation, struct sr_err *err)
@@ -308,13 +257,10 @@ static int install(struct installation *installation, struct sr_err *err)
                    ? reject_snapshot(installation, err->text, err)
                    : status;
     }
-    status = open_log(installation, err);
-    if (status == SR_OK && staged && has_old_state) {
-        status = sr_log_is_beyond(installation->log, &installation->log_state, &installation->point,
-                                  &is_log_ahead, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    SR_TRY(open_log(installation, err));
+    if (staged && has_old_state) {
+        SR_TRY(sr_log_is_beyond(installation->log, &installation->log_state, &installation->point,
+                                &is_log_ahead, err));
     }
     return is_log_ahead ? reject_snapshot(installation, "the Raft log is ahead of it", err)
                         : activate(installation, staged, err);
@@ -324,15 +270,12 @@ int sr_install(const struct sr_datadir *dir, const struct sr_install_options *op
                struct sr_err *err)
 {
     struct installation installation = {.dir = dir, .options = options};
-    int status = paths_of(dir, &installation.paths, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    paths_of(dir, &installation.paths);
     if (!exists(installation.paths.complete)) {
         return exists(installation.paths.database) ? remove_dir(installation.paths.replaced, err)
                                                    : SR_OK;
     }
-    status = install(&installation, err);
+    int status = install(&installation, err);
     sr_buf_close(&installation.point.configuration);
     sr_raftlog_close(installation.log);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "install the snapshot in %s", dir->path);

@@ -42,13 +42,8 @@ static bool is_valid(const ProtobufCMessage *message)
 
 int sr_joined_read(const char *dir, Strongroom__JoinReply **ret, struct sr_err *err)
 {
-    ProtobufCMessage *message = NULL;
-    int status = sr_message_file_read(dir, "joined", &strongroom__join_reply__descriptor, is_valid,
-                                      &message, err);
-    if (status == SR_OK) {
-        *ret = (Strongroom__JoinReply *)message;
-    }
-    return status;
+    return sr_message_file_read(dir, SR_FILE_JOINED, &strongroom__join_reply__descriptor, is_valid,
+                                ret, err);
 }
 
 int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct sr_err *err)
@@ -56,7 +51,7 @@ int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct
     if (mkdir(dir, 0700) != 0 && errno != EEXIST) {
         return sr_err_errno(err, SR_IO, errno, "create directory %s", dir);
     }
-    return sr_message_file_write(dir, "joined", &joined->base, err);
+    return sr_message_file_write(dir, SR_FILE_JOINED, &joined->base, err);
 }
 
 /* ---- Into the configuration ---- */

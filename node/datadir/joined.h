@@ -13,7 +13,7 @@
  * SR_INVALID. */
 int sr_joined_check(const Strongroom__JoinReply *joined, struct sr_err *err);
 /* Read and check @dir/joined. Free the result with strongroom__join_reply__free_unpacked.
- * SR_NOT_FOUND (without @err), SR_CORRUPT, SR_IO. */
+ * SR_NOT_FOUND, SR_CORRUPT, SR_IO. */
 int sr_joined_read(const char *dir, Strongroom__JoinReply **ret, struct sr_err *err);
 /* Create @dir if it is missing, and write the file. Synced when it returns. */
 int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct sr_err *err);

@@ -7,21 +7,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
+#include "proto/file_names.h"
 
 #define TRIES    10
 #define PAUSE_MS 20
 
 static int open_lock(const char *dir, int flags)
 {
-    char path[PATH_MAX + 8]; /* the kernel rejects a path that was truncated */
-    snprintf(path, sizeof(path), "%s/lock", dir);
-    return open(path, flags | O_CLOEXEC, 0600);
+    return open(SR_PATH(dir, SR_FILE_LOCK), flags | O_CLOEXEC, 0600);
 }
 
 int sr_datadir_lock(const char *dir, int *ret_fd, struct sr_err *err)

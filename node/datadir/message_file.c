@@ -4,13 +4,8 @@
  */
 #include "node/datadir/message_file.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <openssl/evp.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/check.h"
@@ -18,13 +13,6 @@
 
 #define HASH_BYTES     ((size_t)32)
 #define FILE_BYTES_MAX ((size_t)256 * 1024)
-
-static int path_of(const char *dir, const char *name, char *out, struct sr_err *err)
-{
-    return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
-               ? SR_OK
-               : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
-}
 
 static void hash(const uint8_t *data, size_t size, uint8_t out[HASH_BYTES])
 {
@@ -36,7 +24,7 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *type, const ui
                                 size_t size)
 {
     uint8_t digest[HASH_BYTES];
-    if (size < HASH_BYTES || size > FILE_BYTES_MAX) {
+    if (size < HASH_BYTES) {
         return NULL;
     }
     hash(data, size - HASH_BYTES, digest);
@@ -46,44 +34,36 @@ static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *type, const ui
 }
 
 int sr_message_file_read(const char *dir, const char *name, const ProtobufCMessageDescriptor *type,
-                         bool (*is_valid)(const ProtobufCMessage *message), ProtobufCMessage **ret,
+                         bool (*is_valid)(const ProtobufCMessage *message), void *ret,
                          struct sr_err *err)
 {
-    char path[PATH_MAX];
-    if (path_of(dir, name, path, err) != SR_OK) {
-        return SR_INVALID;
+    const char *path = SR_PATH(dir, name);
+    SR_AUTO(sr_buf_close) struct sr_buf content = {0};
+    int status = sr_file_read(path, FILE_BYTES_MAX, &content, err);
+    if (status != SR_OK && status != SR_LIMIT) {
+        return status;
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return errno == ENOENT ? SR_NOT_FOUND : sr_err_errno(err, SR_IO, errno, "open %s", path);
+    void *message = status == SR_LIMIT ? NULL : unpack(type, content.data, content.size);
+    if (message == NULL || (is_valid != NULL && !is_valid(message))) {
+        sr_message_free(message);
+        return sr_err_set(err, SR_CORRUPT, "%s is truncated or corrupt", path);
     }
-    struct sr_buf text = {0};
-    ssize_t size = read(fd, sr_buf_extend(&text, FILE_BYTES_MAX + 1), FILE_BYTES_MAX + 1);
-    int failed = errno;
-    close(fd);
-    ProtobufCMessage *message = size < 0 ? NULL : unpack(type, text.data, (size_t)size);
-    sr_buf_close(&text);
-    if (message != NULL && is_valid(message)) {
-        *ret = message;
-        return SR_OK;
-    }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return size < 0 ? sr_err_errno(err, SR_IO, failed, "read %s", path)
-                    : sr_err_set(err, SR_CORRUPT, "%s is truncated or corrupt", path);
+    memcpy(ret, &message, sizeof(message));
+    return SR_OK;
+}
+
+void sr_message_file_pack(const ProtobufCMessage *message, struct sr_buf *out)
+{
+    uint8_t digest[HASH_BYTES];
+    sr_message_append(out, message);
+    hash(out->data, out->size, digest);
+    sr_buf_append(out, digest, sizeof(digest));
 }
 
 int sr_message_file_write(const char *dir, const char *name, const ProtobufCMessage *message,
                           struct sr_err *err)
 {
-    char path[PATH_MAX];
-    if (path_of(dir, name, path, err) != SR_OK) {
-        return SR_INVALID;
-    }
-    struct sr_buf text = {0};
-    size_t size = protobuf_c_message_get_packed_size(message);
-    (void)protobuf_c_message_pack(message, sr_buf_extend(&text, size + HASH_BYTES));
-    hash(text.data, size, text.data + size);
-    int status = sr_file_replace(path, text.data, text.size, err);
-    sr_buf_close(&text);
-    return status;
+    SR_AUTO(sr_buf_close) struct sr_buf content = {0};
+    sr_message_file_pack(message, &content);
+    return sr_file_replace(SR_PATH(dir, name), content.data, content.size, err);
 }

@@ -7,34 +7,24 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FOLDER "/state"
-#define MARKER FOLDER "/needs-check"
+#include "base/file.h"
+#include "proto/file_names.h"
 
-/* Avoids snprintf, which is not async-signal-safe. A path that is too long becomes empty. */
-static const char *path_of(const char *data_dir, const char *name, char out[PATH_MAX])
-{
-    out[0] = '\0';
-    if (strlen(data_dir) + strlen(name) < PATH_MAX) {
-        (void)stpcpy(stpcpy(out, data_dir), name);
-    }
-    return out;
-}
+#define MARKER SR_DIR_STATE "/" SR_FILE_NEEDS_CHECK
 
 bool sr_needs_check_is_set(const char *data_dir)
 {
-    char path[PATH_MAX];
-    return access(path_of(data_dir, MARKER, path), F_OK) == 0;
+    return sr_file_exists(data_dir, MARKER);
 }
 
 void sr_needs_check_set(const char *data_dir)
 {
     char path[PATH_MAX];
-    (void)mknod(path_of(data_dir, MARKER, path), S_IFREG | 0600, 0);
-    int fd = open(path_of(data_dir, FOLDER, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    (void)mknod(sr_path_join(path, data_dir, MARKER), S_IFREG | 0600, 0);
+    int fd = open(sr_path_join(path, data_dir, SR_DIR_STATE), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0) {
         (void)fsync(fd);
         (void)close(fd);
@@ -43,6 +33,5 @@ void sr_needs_check_set(const char *data_dir)
 
 void sr_needs_check_clear(const char *data_dir)
 {
-    char path[PATH_MAX];
-    (void)unlink(path_of(data_dir, MARKER, path));
+    (void)unlink(SR_PATH(data_dir, MARKER));
 }

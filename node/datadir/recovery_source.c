@@ -11,14 +11,15 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/file.h"
+#include "node/datadir/copy.h"
 #include "node/datadir/datadir.h"
 #include "proto/batch.h"
 #include "proto/command.h"
+#include "proto/file_names.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
@@ -26,21 +27,10 @@
 /* How many entries to search for a command with a date. */
 #define DATED_ENTRIES_MAX 1000
 
-static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
-{
-    int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
-    return size >= 0 && size < PATH_MAX ? SR_OK
-                                        : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
-}
-
 /* Take the lock without writing: the directory may be mounted read-only. */
 static int acquire_lock(struct sr_recovery_source *source, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    int status = join_path(path, source->dir, "lock", err);
-    if (status != SR_OK) {
-        return status;
-    }
+    const char *path = SR_PATH(source->dir, SR_FILE_LOCK);
     source->lock_fd = open(path, O_RDONLY | O_CLOEXEC);
     if (source->lock_fd < 0) {
         return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", path);
@@ -55,41 +45,24 @@ static int acquire_lock(struct sr_recovery_source *source, struct sr_err *err)
 
 static int open_keyring(struct sr_recovery_source *source, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    struct sr_master_keys *master_keys = NULL;
-    int status = join_path(path, source->copy, "keyring", err);
-    if (status == SR_OK) {
-        status = sr_master_keys_load(&source->master_key, NULL, &master_keys, err);
-    }
-    if (status == SR_OK) {
-        status = sr_keyring_unlock(path, master_keys, source->cluster_id, source->member_id,
-                                   &source->keyring, err);
-    }
-    sr_master_keys_free(master_keys);
-    return status;
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *master_keys = NULL;
+    SR_TRY(sr_master_keys_load(&source->master_key, NULL, &master_keys, err));
+    return sr_keyring_unlock(SR_PATH(source->copy, SR_FILE_KEYRING), master_keys,
+                             source->cluster_id, source->member_id, &source->keyring, err);
 }
 
 static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
 {
-    char state[PATH_MAX];
-    char log[PATH_MAX];
-    int status = join_path(state, source->copy, "state", err);
-    if (status == SR_OK) {
-        status = join_path(log, source->copy, "log", err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
-    struct sr_store_options store = {.dir = state,
+    struct sr_store_options store = {.dir = SR_PATH(source->copy, SR_DIR_STATE),
                                      .keyring = source->keyring,
                                      .cluster_id = source->cluster_id,
                                      .member_id = source->member_id,
                                      .must_exist = true};
-    struct sr_raftlog_options raftlog = {.dir = log,
+    struct sr_raftlog_options raftlog = {.dir = SR_PATH(source->copy, SR_DIR_LOG),
                                          .keyring = source->keyring,
                                          .cluster_id = source->cluster_id,
                                          .member_id = source->member_id};
-    status = sr_store_open(&store, &source->store, err);
+    int status = sr_store_open(&store, &source->store, err);
     if (status != SR_OK) {
         return sr_err_prefix(err, "state");
     }
@@ -125,9 +98,8 @@ static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
 {
     const struct sr_raftlog_state *state = &source->log_state;
     struct sr_store_point point;
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     struct sr_raftlog_entry entry;
-    int status = SR_OK;
     sr_store_point(source->store, &point);
     sr_buf_close(&point.configuration);
     source->stored_index = point.index;
@@ -143,17 +115,14 @@ static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
                           state->first_index, point.index);
     }
     for (uint64_t index = state->last_index;
-         status == SR_OK && index >= state->first_index && source->written_ms == 0 &&
+         index >= state->first_index && source->written_ms == 0 &&
          state->last_index - index < DATED_ENTRIES_MAX;
          index--) {
-        status = sr_raftlog_read(source->log, index, &scratch, &entry, err);
-        if (status == SR_OK) {
-            source->last_term = index == state->last_index ? entry.term : source->last_term;
-            source->written_ms = date_of(&entry);
-        }
+        SR_TRY(sr_raftlog_read(source->log, index, &scratch, &entry, err));
+        source->last_term = index == state->last_index ? entry.term : source->last_term;
+        source->written_ms = date_of(&entry);
     }
-    sr_buf_close(&scratch);
-    return status;
+    return SR_OK;
 }
 
 /* @copy is NULL: open it in place. */
@@ -162,39 +131,30 @@ static int open_source(const char *dir, struct sr_master_key_source master_key, 
 {
     *ret = (struct sr_recovery_source){.dir = dir, .master_key = master_key, .lock_fd = -1};
     int size = snprintf(ret->copy, sizeof(ret->copy), "%s", copy == NULL ? dir : copy);
-    int status =
-        size < (int)sizeof(ret->copy) ? SR_OK : sr_err_set(err, SR_INVALID, "path is too long");
-    if (status == SR_OK) {
-        status = sr_datadir_identity(dir, &ret->cluster_id, &ret->member_id, err);
+    if (size >= (int)sizeof(ret->copy)) {
+        return sr_err_set(err, SR_INVALID, "path is too long");
     }
-    if (status == SR_OK) {
-        status = acquire_lock(ret, err);
+    SR_TRY(sr_datadir_identity(dir, &ret->cluster_id, &ret->member_id, err));
+    SR_TRY(acquire_lock(ret, err));
+    if (copy != NULL) {
+        SR_TRY(sr_copy_datadir(dir, copy, &ret->changed_ms, err));
     }
-    if (status == SR_OK && copy != NULL) {
-        status = sr_copy_datadir(dir, copy, &ret->changed_ms, err);
-    }
-    if (status == SR_OK) {
-        status = open_keyring(ret, err);
-    }
-    if (status == SR_OK) {
-        status = open_copy(ret, err);
-    }
-    if (status == SR_OK) {
-        status = scan_log(ret, err);
-    }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
+    SR_TRY(open_keyring(ret, err));
+    SR_TRY(open_copy(ret, err));
+    return scan_log(ret, err);
 }
 
 int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key,
                             const char *copy, struct sr_recovery_source *ret, struct sr_err *err)
 {
-    return open_source(dir, master_key, copy, ret, err);
+    int status = open_source(dir, master_key, copy, ret, err);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
 }
 
 int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
                                      struct sr_recovery_source *ret, struct sr_err *err)
 {
-    return open_source(dir, master_key, NULL, ret, err);
+    return sr_recovery_source_open(dir, master_key, NULL, ret, err);
 }
 
 void sr_recovery_source_close(struct sr_recovery_source *source)
@@ -202,9 +162,7 @@ void sr_recovery_source_close(struct sr_recovery_source *source)
     sr_raftlog_close(source->log);
     sr_store_close(source->store);
     sr_keyring_close(source->keyring);
-    if (source->lock_fd >= 0) {
-        close(source->lock_fd);
-    }
+    sr_fd_close(&source->lock_fd);
     *source = (struct sr_recovery_source){.lock_fd = -1};
 }
 

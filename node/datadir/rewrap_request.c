@@ -7,19 +7,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
-
-static const char *path_in(const char *dir, char out[PATH_MAX])
-{
-    (void)snprintf(out, PATH_MAX, "%s/rewrap", dir);
-    return out;
-}
+#include "proto/file_names.h"
 
 static int remove_file(const char *path, struct sr_err *err)
 {
@@ -29,11 +22,8 @@ static int remove_file(const char *path, struct sr_err *err)
 
 int sr_rewrap_request_create(const char *dir, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    int status = remove_file(path_in(dir, path), err);
-    if (status != SR_OK) {
-        return status;
-    }
+    const char *path = SR_PATH(dir, SR_FILE_REWRAP);
+    SR_TRY(remove_file(path, err));
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
@@ -44,9 +34,9 @@ int sr_rewrap_request_create(const char *dir, struct sr_err *err)
 
 int sr_rewrap_request_poll(const char *dir, struct sr_err *err)
 {
-    char path[PATH_MAX];
+    const char *path = SR_PATH(dir, SR_FILE_REWRAP);
     char reason[SR_ERR_TEXT_MAX] = "";
-    int fd = open(path_in(dir, path), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0) {
         return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
     }
@@ -62,13 +52,12 @@ int sr_rewrap_request_poll(const char *dir, struct sr_err *err)
 bool sr_rewrap_request_is_pending(const char *dir)
 {
     struct stat file;
-    return lstat(path_in(dir, (char[PATH_MAX]){0}), &file) == 0 && file.st_size == 0;
+    return lstat(SR_PATH(dir, SR_FILE_REWRAP), &file) == 0 && file.st_size == 0;
 }
 
 int sr_rewrap_request_finish(const char *dir, const char *failure, struct sr_err *err)
 {
-    char path[PATH_MAX];
-    path_in(dir, path);
+    const char *path = SR_PATH(dir, SR_FILE_REWRAP);
     return failure == NULL ? remove_file(path, err)
                            : sr_file_replace(path, failure, strlen(failure), err);
 }

@@ -16,7 +16,7 @@ struct sr_scrub_progress {
     uint64_t log_below; /* the store is done, segments below this number are left; 0: not yet */
 };
 
-/* Reads the file in @state_dir. If it is missing, corrupt, or of another format, @ret is zeroed. */
+/* Reads the file in @state_dir. If it is missing or corrupt, @ret is zeroed. */
 void sr_scrub_file_read(const char *state_dir, struct sr_scrub_progress *ret);
 /* Replace the file. A failure is logged, and has no other consequence. */
 void sr_scrub_file_write(const char *state_dir, const struct sr_scrub_progress *progress);

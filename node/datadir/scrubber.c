@@ -8,19 +8,19 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/worker.h"
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
 #include "proto/budgets.h"
+#include "proto/file_names.h"
 
 #define NICE                     10
 #define NS_PER_MS                UINT64_C(1000000)
@@ -44,9 +44,8 @@ struct sr_scrubber {
  * Errors are left to the readers that need the data. */
 static void warm_up(struct sr_scrubber *scrubber)
 {
-    char path[PATH_MAX];
     struct stat file;
-    (void)snprintf(path, sizeof(path), "%s/data.mdb", scrubber->options.state_dir);
+    const char *path = SR_PATH(scrubber->options.state_dir, SR_FILE_DATABASE);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return;

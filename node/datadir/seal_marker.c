@@ -16,26 +16,21 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "proto/file_names.h"
 
-/* Without @dir the path is empty, and names no file. */
-static const char *path_of(const char *dir, const char *name, char out[PATH_MAX])
-{
-    if (dir == NULL || snprintf(out, PATH_MAX, "%s/%s", dir, name) >= PATH_MAX) {
-        out[0] = '\0';
-    }
-    return out;
-}
-
+/* Without a runtime directory the path is empty, and names no file. */
 static const char *runtime_marker(char out[PATH_MAX])
 {
-    return path_of(getenv("STRONGROOM_RUNTIME_DIR"), "sealed", out);
+    const char *dir = getenv("STRONGROOM_RUNTIME_DIR");
+    return dir != NULL ? sr_path_join(out, dir, SR_FILE_SEALED) : "";
 }
 
 int sr_seal_marker_write(const char *data_dir, const char *note, struct sr_err *err)
 {
     char path[PATH_MAX];
     (void)sr_file_write(runtime_marker(path), note, strlen(note), &(struct sr_err){0});
-    int status = sr_file_write(path_of(data_dir, "sealed", path), note, strlen(note), err);
+    int status =
+        sr_file_write(sr_path_join(path, data_dir, SR_FILE_SEALED), note, strlen(note), err);
     return access(path, F_OK) == 0 ? sr_file_sync_dir(data_dir, err) : status;
 }
 
@@ -43,7 +38,8 @@ bool sr_seal_marker_read(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES]
 {
     char path[PATH_MAX];
     if (access(runtime_marker(path), F_OK) != 0 &&
-        access(path_of(data_dir, "sealed", path), F_OK) != 0 && errno != EIO && errno != ESTALE) {
+        access(sr_path_join(path, data_dir, SR_FILE_SEALED), F_OK) != 0 && errno != EIO &&
+        errno != ESTALE) {
         return false;
     }
     memset(ret_note, 0, SR_SEAL_NOTE_BYTES);
@@ -59,8 +55,8 @@ int sr_seal_marker_remove(const char *data_dir, struct sr_err *err)
 {
     char path[PATH_MAX];
     (void)unlink(runtime_marker(path));
-    (void)unlink(path_of(data_dir, "unseal", path));
-    if (unlink(path_of(data_dir, "sealed", path)) != 0 && errno != ENOENT) {
+    (void)unlink(sr_path_join(path, data_dir, SR_FILE_UNSEAL));
+    if (unlink(sr_path_join(path, data_dir, SR_FILE_SEALED)) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", path);
     }
     return sr_file_sync_dir(data_dir, err);
@@ -73,9 +69,10 @@ int sr_unseal_socket(const char *data_dir, bool listens)
         return -errno;
     }
     struct sockaddr_un address = {.sun_family = AF_UNIX}; /* too short for the real path */
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/unseal", dir);
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SR_FILE_UNSEAL,
+                   dir);
     if (listens) {
-        (void)unlinkat(dir, "unseal", 0);
+        (void)unlinkat(dir, SR_FILE_UNSEAL, 0);
     }
     const struct sockaddr *to = (const struct sockaddr *)&address;
     int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);

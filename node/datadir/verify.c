@@ -2,14 +2,12 @@
  *
  * Checks the files of an open data directory that only a start reads.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/file.h"
 #include "node/datadir/format.h"
 #include "node/datadir/joined.h"
-
-#define PATH_BYTES (PATH_MAX + 16)
+#include "proto/file_names.h"
 
 static int verify_format(const struct sr_datadir *dir, struct sr_err *err)
 {
@@ -37,16 +35,12 @@ static int verify_joined(const struct sr_datadir *dir, struct sr_err *err)
 int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *config,
                       struct sr_err *err)
 {
-    char path[PATH_BYTES];
-    int status = verify_format(dir, err);
-    status = status == SR_OK && config->cluster.joined ? verify_joined(dir, err) : status;
-    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
-    status = status == SR_OK ? sr_keyring_verify_file(dir->keyring, path, err) : status;
-    if (status != SR_OK) {
-        return status;
+    SR_TRY(verify_format(dir, err));
+    if (config->cluster.joined) {
+        SR_TRY(verify_joined(dir, err));
     }
-    (void)snprintf(path, sizeof(path), "%s/lock", dir->path);
-    status = sr_file_verify_open(path, dir->lock_fd, err);
+    SR_TRY(sr_keyring_verify_file(dir->keyring, SR_PATH(dir->path, SR_FILE_KEYRING), err));
+    int status = sr_file_verify_open(SR_PATH(dir->path, SR_FILE_LOCK), dir->lock_fd, err);
     if (status == SR_CORRUPT) {
         status = err->status = SR_REJECTED;
     }

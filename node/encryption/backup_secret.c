@@ -5,22 +5,24 @@
  */
 #include "base/secret.h"
 #include "node/encryption/internal.h"
+#include "proto/command.h"
 #include "storage/state/backup/backups.h"
 
 static int propose(struct sr_rotation *rotation, const Strongroom__BackupChange *change,
                    const char *actor, struct sr_err *err)
 {
-    return sr_rotation_outcome(
-        sr_proposer_backup(rotation->options.proposer, change, actor, SR_REQUEST_TIMEOUT_MS), err);
+    return sr_rotation_outcome(sr_proposer_propose(rotation->options.proposer,
+                                                   SR_COMMAND(BACKUP, backup, sr_unconst(change)),
+                                                   actor, SR_REQUEST_TIMEOUT_MS),
+                               err);
 }
 
 int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(rotation->options.store);
     if (catalog->epoch > 0 && catalog->secret_created_ms == 0) {
-        Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-        change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME;
-        change.set_secret_time = sr_clock_wall_ms();
+        Strongroom__BackupChange change =
+            SR_BACKUP_CHANGE(SET_SECRET_TIME, set_secret_time, sr_clock_wall_ms());
         for (size_t i = 0; i < catalog->n_entry; i++) { /* it is as old as its oldest backup */
             const Strongroom__BackupEntry *entry = catalog->entry[i];
             if (sr_backup_can_decrypt(catalog, entry) && entry->started_ms != 0 &&
@@ -43,9 +45,7 @@ static int propose_new_secret(struct sr_rotation *rotation,
     Strongroom__BackupRotateSecret rotate = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     rotate.secret = (ProtobufCBinaryData){sizeof(packed), packed};
     rotate.replaces_key = catalog->public_key;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
-    change.rotate_secret = &rotate;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(ROTATE_SECRET, rotate_secret, &rotate);
     SR_TRY(sr_backup_secret_generate(&secret, err));
     sr_backup_secret_pack(secret, packed);
     return propose(rotation, &change, actor, err);

@@ -7,10 +7,9 @@
  * The stage is not stored. It is derived from the keys that the keyring has and that the state and
  * the log still need.
  */
-#include <stdio.h>
-#include <unistd.h>
-
+#include "base/file.h"
 #include "node/encryption/internal.h"
+#include "proto/file_names.h"
 
 #define RETRY_MS        3000
 #define LAG_WAIT_MS_MAX ((uint64_t)10 * 60 * 1000)
@@ -48,13 +47,11 @@ static bool is_current(const struct sr_rotation *rotation, const struct sr_store
 static bool needs_snapshot(const struct sr_rotation *rotation)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
-    char path[PATH_MAX + 16];
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
         if (progress[i].id == rotation->options.dir->member_id && !progress[i].caught_up) {
-            (void)snprintf(path, sizeof(path), "%s/incoming", rotation->options.dir->path);
-            return access(path, F_OK) == 0;
+            return sr_file_exists(rotation->options.dir->path, SR_DIR_INCOMING);
         }
     }
     return false;

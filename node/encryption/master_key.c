@@ -5,8 +5,10 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
+#include "base/file.h"
 #include "node/datadir/rewrap_request.h"
 #include "node/encryption/internal.h"
+#include "proto/file_names.h"
 #include "storage/state/audit/audit.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -65,7 +67,6 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
     };
     const struct sr_datadir *dir = rotation->options.dir;
     struct sr_keyring_metadata info;
-    char path[PATH_MAX + 16];
     char detail[128];
     sr_keyring_metadata(dir->keyring, &info);
     const struct sr_key_metadata *previous =
@@ -75,7 +76,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
     (void)snprintf(detail, sizeof(detail), "kind=%s node=%s previous=%s",
                    change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
                    previous->check);
-    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
+    const char *path = SR_PATH(dir->path, SR_FILE_KEYRING);
     SR_TRY(audit(rotation, names[change].operation, detail, actor, err));
     int status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
     if (status == SR_OK) {

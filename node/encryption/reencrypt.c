@@ -19,25 +19,19 @@
 #include "base/thread.h"
 #include "base/tree.h"
 #include "node/datadir/install.h"
+#include "proto/file_names.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
 
-#define PATH_BYTES (PATH_MAX + 32)
-#define MS_NS      UINT64_C(1000000)
+#define COPY_DIR SR_DIR_REENCRYPT "/" SR_DIR_STATE
+#define MS_NS    UINT64_C(1000000)
 /* Entries applied at a time. A copy that lags by fewer has caught up. */
 #define BATCH_ENTRIES     4
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* A snapshot reader has a time limit. The copy runs fast enough to need at most half of it. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
 #define CATCH_UP_NS_MAX  (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
-
-static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below,
-                           char out[PATH_BYTES])
-{
-    (void)snprintf(out, PATH_BYTES, "%s/reencrypt%s", reencrypt->dir->path, below);
-    return out;
-}
 
 static int exchange(const char *one, const char *other, struct sr_err *err)
 {
@@ -50,14 +44,13 @@ static int exchange(const char *one, const char *other, struct sr_err *err)
 /* Creates DIR/reencrypt/state, and checks early that it can be exchanged with the state. */
 static int make_workdir(const struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
-    char top[PATH_BYTES];
-    char state[PATH_BYTES];
-    char probe[PATH_BYTES];
+    const char *top = SR_PATH(reencrypt->dir->path, SR_DIR_REENCRYPT);
+    const char *state = SR_PATH(top, SR_DIR_STATE);
+    const char *probe = SR_PATH(top, "probe");
     struct stat ours;
     struct stat theirs;
-    if (mkdir(path_of(reencrypt, "", top), 0700) != 0 ||
-        mkdir(path_of(reencrypt, "/state", state), 0700) != 0 ||
-        mkdir(path_of(reencrypt, "/probe", probe), 0700) != 0 || stat(top, &ours) != 0) {
+    if (mkdir(top, 0700) != 0 || mkdir(state, 0700) != 0 || mkdir(probe, 0700) != 0 ||
+        stat(top, &ours) != 0) {
         return sr_err_errno(err, SR_IO, errno, "create %s", top);
     }
     if (lstat(reencrypt->dir->state_path, &theirs) != 0 || !S_ISDIR(theirs.st_mode) ||
@@ -152,9 +145,9 @@ static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_o
 int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config,
                       struct sr_err *err)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     struct sr_store_options options = {
-        .dir = path_of(reencrypt, "/state", path),
+        .dir = sr_path_join(path, reencrypt->dir->path, COPY_DIR),
         .keyring = reencrypt->dir->keyring,
         .cluster_id = reencrypt->dir->cluster_id,
         .member_id = reencrypt->dir->member_id,
@@ -255,16 +248,16 @@ static void close_copy(struct sr_reencrypt *reencrypt)
 
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
     close_copy(reencrypt);
     atomic_store(&reencrypt->percent, 0);
-    if (access(path_of(reencrypt, "", path), F_OK) == 0) {
+    if (access(sr_path_join(path, reencrypt->dir->path, SR_DIR_REENCRYPT), F_OK) == 0) {
         /* Hold the log, because the directory may contain data that a log truncation is meant to
          * destroy. And an exchange must be durable before the old state is deleted. */
         sr_consensus_hold(reencrypt->consensus, 1);
         SR_TRY(sr_file_sync_dir(reencrypt->dir->path, err));
-        char state[PATH_BYTES];
-        sr_shred_subject_keys(path_of(reencrypt, "/state", state));
+        char state[PATH_MAX];
+        sr_shred_subject_keys(sr_path_join(state, reencrypt->dir->path, COPY_DIR));
         SR_TRY(sr_tree_remove_slowly(path, reencrypt->stop, err));
     }
     sr_consensus_hold(reencrypt->consensus, 0);
@@ -287,8 +280,7 @@ static int compare(struct sr_reencrypt *reencrypt, struct sr_err *err)
 
 int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
-    char path[PATH_BYTES];
-    path_of(reencrypt, "/state", path);
+    const char *path = SR_PATH(reencrypt->dir->path, COPY_DIR);
     int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
                                    sr_store_applied_index(reencrypt->store), true, err);
     status = status == SR_OK ? compare(reencrypt, err) : status;

@@ -6,6 +6,7 @@
 #include "node/cluster/restart_lock.h"
 #include "node/cluster/safety_rules.h"
 #include "node/encryption/internal.h"
+#include "proto/command.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
@@ -21,12 +22,11 @@
 static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member,
                    struct sr_err *err)
 {
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(RESTARTING, restarting, member);
     change.expected_epoch = epoch;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
-    change.restarting = member;
-    return sr_rotation_outcome(sr_proposer_change(rotation->options.proposer, &change,
-                                                  rotation->config->name, SR_REQUEST_TIMEOUT_MS),
+    return sr_rotation_outcome(sr_proposer_propose(rotation->options.proposer,
+                                                   SR_COMMAND(CLUSTER, cluster, &change),
+                                                   rotation->config->name, SR_REQUEST_TIMEOUT_MS),
                                err);
 }
 

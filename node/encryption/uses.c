@@ -6,21 +6,8 @@
  * DIR/key-uses holds the key's ID and the count. A crash loses the last minute, which only delays a
  * rotation: no nonce depends on this count.
  */
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "base/file.h"
+#include "node/datadir/message_file.h"
 #include "node/encryption/internal.h"
-
-#define PATH_BYTES (PATH_MAX + 16)
-#define TEXT_BYTES 48
-
-static const char *path_of(const struct sr_rotation *rotation, char out[PATH_BYTES])
-{
-    (void)snprintf(out, PATH_BYTES, "%s/key-uses", rotation->options.dir->path);
-    return out;
-}
 
 /* The log syncs once per frame, so its sync count is its frame count. */
 static uint64_t since_start(const struct sr_rotation *rotation)
@@ -42,30 +29,23 @@ void sr_uses_set(struct sr_rotation *rotation, uint64_t uses)
 
 void sr_uses_load(struct sr_rotation *rotation)
 {
-    char path[PATH_BYTES];
-    char text[TEXT_BYTES];
-    char *rest = NULL;
-    FILE *file = fopen(path_of(rotation, path), "re");
-    if (file == NULL) {
-        return;
+    const struct sr_datadir *dir = rotation->options.dir;
+    SR_AUTO_PTR(sr_message_free) Strongroom__KeyUsesFile *file = NULL;
+    if (sr_message_file_read(dir->path, SR_FILE_KEY_USES, &strongroom__key_uses_file__descriptor,
+                             NULL, &file, NULL) == SR_OK &&
+        file->key_id == sr_keyring_active_id(dir->keyring)) {
+        sr_uses_set(rotation, file->uses);
     }
-    if (fgets(text, sizeof(text), file) != NULL &&
-        strtoull(text, &rest, 10) == sr_keyring_active_id(rotation->options.dir->keyring)) {
-        sr_uses_set(rotation, strtoull(rest, NULL, 10));
-    }
-    (void)fclose(file);
 }
 
 void sr_uses_save(struct sr_rotation *rotation)
 {
-    char path[PATH_BYTES];
-    char text[TEXT_BYTES];
-    struct sr_err err;
-    uint64_t uses = sr_uses_count(rotation);
-    int size = snprintf(text, sizeof(text), "%u %" PRIu64 "\n",
-                        sr_keyring_active_id(rotation->options.dir->keyring), uses);
-    if (uses != rotation->uses_saved &&
-        sr_file_replace(path_of(rotation, path), text, (size_t)size, &err) == SR_OK) {
-        rotation->uses_saved = uses;
+    const struct sr_datadir *dir = rotation->options.dir;
+    Strongroom__KeyUsesFile file = STRONGROOM__KEY_USES_FILE__INIT;
+    file.uses = sr_uses_count(rotation);
+    file.key_id = sr_keyring_active_id(dir->keyring);
+    if (file.uses != rotation->uses_saved &&
+        sr_message_file_write(dir->path, SR_FILE_KEY_USES, &file.base, NULL) == SR_OK) {
+        rotation->uses_saved = file.uses;
     }
 }

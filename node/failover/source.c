@@ -10,6 +10,7 @@
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/promotion.h"
 #include "storage/state/entry.h"
@@ -29,19 +30,14 @@ static void pack_batch(Strongroom__Lineage *lineage, ProtobufCBinaryData client,
                        struct sr_buf *batch)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     struct sr_buf packed = {0};
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION;
-    change.promotion = lineage;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTION, promotion, lineage);
     change.forced = promotion->forced || promotion->approved_by[0] != 0;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = &change;
+    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
     command.wall_ms = promotion->time_ms;
     command.actor = promotion->signature != NULL ? promotion->signature->name : NULL;
     command.client = client;
-    (void)strongroom__command__pack(
-        &command, sr_buf_extend(&packed, strongroom__command__get_packed_size(&command)));
+    sr_message_append(&packed, &command.base);
     sr_batch_begin(batch, promotion->term, promotion->time_ms);
     sr_batch_add(batch, packed.data, packed.size);
     sr_buf_close(&packed);

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 
 #define LABEL "strongroom failover"
 
@@ -18,8 +19,7 @@ static struct sr_statement statement_of(enum sr_statement_kind kind, uint64_t cl
     sr_buf_append_u8(&text, (uint8_t)kind);
     sr_buf_append_u64(&text, cluster_id);
     sr_buf_append_u64(&text, member_id);
-    (void)protobuf_c_message_pack(
-        message, sr_buf_extend(&text, protobuf_c_message_get_packed_size(message)));
+    sr_message_append(&text, message);
     sr_check(sr_sha256((struct sr_bytes){text.data, text.size}, statement.digest, NULL) == SR_OK);
     sr_buf_close(&text);
     return statement;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/hex.h"
 #include "node/net/tls_internal.h"
 #include "node/net/tls_revoked.h"
 
@@ -45,9 +46,8 @@ static char *number_text(struct writer *writer, const ASN1_INTEGER *number)
 
 static char *digest_text(struct writer *writer, const uint8_t digest[SHA256_DIGEST_LENGTH])
 {
-    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++) {
-        (void)BIO_printf(writer->text, "%02x", digest[i]);
-    }
+    char text[2 * SHA256_DIGEST_LENGTH + 1];
+    (void)BIO_puts(writer->text, sr_hex(digest, SHA256_DIGEST_LENGTH, text));
     return take_text(writer);
 }
 

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/peer/frame.h"
 #include "proto/limits.h"
 
 /* Covers name resolution, connecting, and the TLS handshake. */
@@ -161,9 +162,7 @@ static int exchange_hello(struct sr_bulk *bulk, const struct sr_bulk_options *op
     hello.compatible = SR_PEER_COMPATIBLE;
     hello.incompatible = SR_PEER_INCOMPATIBLE;
     sr_check(getrandom(&hello.session, sizeof(hello.session), 0) == sizeof(hello.session));
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
-    envelope.hello = &hello;
+    Strongroom__Envelope envelope = SR_ENVELOPE(HELLO, hello, &hello);
     bulk->request_ms = sr_clock_wall_ms();
     SR_TRY(sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err));
     struct sr_frame response;

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "node/peer/frame.h"
 #include "node/peer/peers_internal.h"
 
 struct bulk_call {
@@ -26,9 +27,7 @@ static void *serve_bulk(void *arg)
 {
     struct bulk_call *call = arg;
     struct sr_err err = {0};
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
-    envelope.hello = &call->response;
+    Strongroom__Envelope envelope = SR_ENVELOPE(HELLO, hello, &call->response);
     if (sr_bulk_send(call->bulk, &envelope, (struct sr_bytes){NULL, 0}, &err) == SR_OK) {
         const struct sr_peers *peers = call->peers;
         peers->events.on_bulk(peers->arg, call->bulk, call->response.purpose, call->member);

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "proto/message.h"
 #include "proto/peer.pb-c.h"
 
 #define SR_PEER_FORMAT 2
@@ -39,5 +40,9 @@ struct sr_frame {
  * payload stays in @data. */
 int sr_frame_take(const uint8_t *data, size_t size, struct sr_arena *arena,
                   struct sr_frame *ret_frame, size_t *ret_used, struct sr_err *err);
+
+/* Returns an envelope that borrows the message @value. */
+#define SR_ENVELOPE(KIND, field, value)                                                            \
+    SR_ONEOF(Strongroom__Envelope, STRONGROOM__ENVELOPE, message, MESSAGE_##KIND, field, value)
 
 #endif

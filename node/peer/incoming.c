@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mailbox.h"
+#include "node/peer/frame.h"
 #include "node/peer/peers_internal.h"
 
 /* Rate limit for logging unauthenticated connections, which any host can open. An identical line is
@@ -206,9 +207,7 @@ static void send_pong(struct incoming *incoming, const Strongroom__Ping *ping)
 {
     Strongroom__Pong pong = STRONGROOM__PONG__INIT;
     pong.sent_ns = ping->sent_ns;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PONG;
-    envelope.pong = &pong;
+    Strongroom__Envelope envelope = SR_ENVELOPE(PONG, pong, &pong);
     /* Drop pongs if the member is not reading them, so that the queue stays bounded. */
     struct sr_buf *out = sr_stream_write_buffer(incoming->stream);
     if (out != NULL && sr_stream_pending(incoming->stream) < HELLO_FRAME_BYTES_MAX) {

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/peer/frame.h"
 #include "node/peer/peers_internal.h"
 
 #define LENGTH_BYTES ((size_t)4)
@@ -142,9 +143,7 @@ static void fill_hello(const struct sr_peers *peers, Strongroom__Hello *hello, u
 
 static void send_hello(struct sr_stream *stream, Strongroom__Hello *hello)
 {
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
-    envelope.hello = hello;
+    Strongroom__Envelope envelope = SR_ENVELOPE(HELLO, hello, hello);
     struct sr_buf *out = sr_stream_write_buffer(stream);
     if (out != NULL) {
         sr_frame_append(out, &envelope, NULL, 0);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/net/address.h"
+#include "node/peer/frame.h"
 #include "node/peer/peers_internal.h"
 
 static uint64_t random_u64(void)
@@ -92,9 +93,7 @@ void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
 {
     Strongroom__Ping ping = STRONGROOM__PING__INIT;
     ping.sent_ns = now_ns;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PING;
-    envelope.ping = &ping;
+    Strongroom__Envelope envelope = SR_ENVELOPE(PING, ping, &ping);
     struct sr_buf *out = sr_stream_write_buffer(outgoing->stream);
     if (out == NULL) {
         return;

@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "base/hex.h"
+
 #define TIMEOUT_DIGITS_MAX 8
 
 static uint64_t unit_ns(uint8_t unit)
@@ -77,15 +79,6 @@ bool grpc_is_content_type(struct sr_bytes text)
     return text.size == length || text.data[length] == '+' || text.data[length] == ';';
 }
 
-static int hex_value(uint8_t digit)
-{
-    if (digit >= '0' && digit <= '9') {
-        return digit - '0';
-    }
-    uint8_t lower = digit | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
 bool grpc_parse_request_id(struct sr_bytes text, uint8_t ret_id[16])
 {
     uint8_t id[16];
@@ -98,12 +91,10 @@ bool grpc_parse_request_id(struct sr_bytes text, uint8_t ret_id[16])
         if (is_uuid && (i == 4 || i == 6 || i == 8 || i == 10) && *at++ != '-') {
             return false;
         }
-        int high = hex_value(*at++);
-        int low = hex_value(*at++);
-        if (high < 0 || low < 0) {
+        if (!sr_hex_parse(at, 1, &id[i])) {
             return false;
         }
-        id[i] = (uint8_t)(high << 4 | low);
+        at += 2;
     }
     memcpy(ret_id, id, sizeof(id));
     return true;

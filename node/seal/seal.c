@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "node/datadir/audit_spool.h"
@@ -145,13 +146,10 @@ static char **read_arguments(void)
 {
     static struct sr_buf text; /* the result points into it */
     size_t count = 0;
-    FILE *file = fopen("/proc/self/cmdline", "re"); /* without /proc, a sealed node exits */
-    for (int c = 0; file != NULL && (c = fgetc(file)) != EOF;) {
-        sr_buf_append(&text, &(char){(char)c}, 1);
-        count += c == 0;
-    }
-    if (file != NULL) {
-        (void)fclose(file);
+    /* Without /proc, a sealed node exits. */
+    (void)sr_file_read("/proc/self/cmdline", SIZE_MAX, &text, NULL);
+    for (size_t i = 0; i < text.size; i++) {
+        count += text.data[i] == 0;
     }
     char **all = sr_calloc(count + 1, sizeof(char *));
     char *next = (char *)text.data;

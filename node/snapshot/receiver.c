@@ -18,6 +18,7 @@
 #include "base/thread.h"
 #include "base/worker.h"
 #include "node/peer/bulk.h"
+#include "node/peer/frame.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/history/time_search.h"
@@ -124,9 +125,7 @@ static int request_snapshot(struct attempt *attempt, const struct sr_snapshot_po
         sr_snapshot_position_pack(position, packed);
         request.position = (ProtobufCBinaryData){sizeof(packed), packed};
     }
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST;
-    envelope.snapshot_request = &request;
+    Strongroom__Envelope envelope = SR_ENVELOPE(SNAPSHOT_REQUEST, snapshot_request, &request);
     return sr_bulk_send(attempt->bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
 }
 

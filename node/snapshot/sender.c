@@ -15,6 +15,7 @@
 #include "base/rate_limit.h"
 #include "base/thread.h"
 #include "node/net/loop_heartbeat.h"
+#include "node/peer/frame.h"
 #include "node/snapshot/sender_slots.h"
 #include "storage/state/history/time_search.h"
 
@@ -53,9 +54,7 @@ static int reject_transfer(struct transfer *transfer, int status, struct sr_err 
     snprintf(reason, sizeof(reason), "%.200s", err->text);
     Strongroom__SnapshotRejected rejected = STRONGROOM__SNAPSHOT_REJECTED__INIT;
     rejected.reason = reason;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REJECTED;
-    envelope.snapshot_rejected = &rejected;
+    Strongroom__Envelope envelope = SR_ENVELOPE(SNAPSHOT_REJECTED, snapshot_rejected, &rejected);
     (void)sr_bulk_send(transfer->bulk, &envelope, (struct sr_bytes){NULL, 0}, NULL);
     return status;
 }
@@ -127,9 +126,7 @@ static int send_begin(struct transfer *transfer, bool resumed, struct sr_err *er
     begin.revision = info->revision;
     begin.bytes = info->bytes;
     begin.resumed = resumed;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN;
-    envelope.snapshot_begin = &begin;
+    Strongroom__Envelope envelope = SR_ENVELOPE(SNAPSHOT_BEGIN, snapshot_begin, &begin);
     sr_log(SR_LOG_INFO, "snapshot", resumed ? "resuming snapshot upload" : "sending snapshot",
            "member=%016" PRIx64 " index=%" PRIu64 " revision=%" PRId64 " bytes=%" PRIu64
            " at=%" PRIu64,
@@ -192,9 +189,7 @@ static int send_chunk(struct transfer *transfer, struct sr_snapshot_chunk *chunk
     message.length = (uint32_t)chunk->data.size;
     message.content = (ProtobufCBinaryData){sizeof(chunk->content), chunk->content};
     message.last = chunk->last;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK;
-    envelope.snapshot_chunk = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(SNAPSHOT_CHUNK, snapshot_chunk, &message);
     if (!wait_for_rate(transfer, chunk->data.size)) {
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
     }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "proto/message.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/encryption/signed.h"
 
@@ -73,10 +74,9 @@ int sr_audit_checkpoint_sign(const Strongroom__V1__AuditCheckpoint *message,
                              const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
                              struct sr_err *err)
 {
-    SR_AUTO_PTR(sr_free)
-    uint8_t *payload = sr_alloc(protobuf_c_message_get_packed_size(&message->base));
-    size_t size = protobuf_c_message_pack(&message->base, payload);
-    return sr_signed_pack(CHECKPOINT_LABEL, seed, (struct sr_bytes){payload, size}, out, err);
+    SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
+    return sr_signed_pack(CHECKPOINT_LABEL, seed, sr_message_append(&payload, &message->base), out,
+                          err);
 }
 
 static bool parse_links(struct sr_audit_checkpoint *checkpoint)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/message.h"
 #include "proto/policy.pb-c.h"
 #include "storage/audit/block.h"
 #include "storage/audit/key_list.h"
@@ -115,8 +116,7 @@ static void add_value(struct sr_audit_description *description,
     } else if (field->type == PROTOBUF_C_TYPE_BYTES) {
         ProtobufCBinaryData bytes = ((const ProtobufCBinaryData *)values)[i];
         if (bytes.len > 0 && (strcmp(name, "subject") == 0 || strcmp(name, "prefix") == 0)) {
-            sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
-                                     (struct sr_bytes){bytes.data, bytes.len});
+            sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(bytes));
         }
     } else if (field->type == PROTOBUF_C_TYPE_ENUM) {
         const ProtobufCEnumValue *value =

@@ -8,14 +8,10 @@
 
 #include "proto/history.pb-c.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 
 static const struct sr_bytes single_key = {0};
 static const struct sr_bytes no_end = {(const uint8_t *)"", 1};
-
-static struct sr_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
 
 static void add_bound(struct sr_buf *keys, struct sr_bytes bound)
 {
@@ -73,8 +69,8 @@ void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *t
 {
     bool succeeded = path != NULL && sr_read_u8(path) != 0;
     for (size_t i = 0; i < txn->n_compare; i++) {
-        sr_audit_keys_add(keys, SR_AUDIT_COMPARE, bytes_of(txn->compare[i]->key),
-                          bytes_of(txn->compare[i]->range_end));
+        sr_audit_keys_add(keys, SR_AUDIT_COMPARE, sr_bytes_from(txn->compare[i]->key),
+                          sr_bytes_from(txn->compare[i]->range_end));
     }
     if (succeeded || path == NULL) {
         add_branch(keys, txn->success, txn->n_success, path);
@@ -88,17 +84,19 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
 {
     if (request->descriptor == &etcdserverpb__put_request__descriptor) {
         const Etcdserverpb__PutRequest *put = (const void *)request;
-        add_write(keys, SR_AUDIT_PUT, put->prev_kv, bytes_of(put->key), single_key);
+        add_write(keys, SR_AUDIT_PUT, put->prev_kv, sr_bytes_from(put->key), single_key);
     } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = (const void *)request;
-        sr_audit_keys_add(keys, SR_AUDIT_READ, bytes_of(range->key), bytes_of(range->range_end));
+        sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(range->key),
+                          sr_bytes_from(range->range_end));
     } else if (request->descriptor == &strongroom__v1__history_request__descriptor) {
         const Strongroom__V1__HistoryRequest *range = (const void *)request;
-        sr_audit_keys_add(keys, SR_AUDIT_READ, bytes_of(range->key), bytes_of(range->range_end));
+        sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(range->key),
+                          sr_bytes_from(range->range_end));
     } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
         const Etcdserverpb__DeleteRangeRequest *range = (const void *)request;
-        add_write(keys, SR_AUDIT_DELETE, range->prev_kv, bytes_of(range->key),
-                  bytes_of(range->range_end));
+        add_write(keys, SR_AUDIT_DELETE, range->prev_kv, sr_bytes_from(range->key),
+                  sr_bytes_from(range->range_end));
     } else if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
         sr_audit_keys_of_txn(keys, (const void *)request, NULL);
     } else {

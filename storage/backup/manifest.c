@@ -333,8 +333,7 @@ static int sign(const char *label, const ProtobufCMessage *message,
                 const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
-    size_t size = protobuf_c_message_get_packed_size(message);
-    (void)protobuf_c_message_pack(message, sr_buf_extend(&payload, size));
+    sr_message_append(&payload, message);
     return sr_signed_pack(label, seed, (struct sr_bytes){payload.data, payload.size}, ret_file,
                           err);
 }

@@ -9,16 +9,11 @@
 
 #include "storage/backup/manifest.h"
 
-static const char *folder_of(enum sr_archive_kind kind)
-{
-    return kind == SR_ARCHIVE_FULL ? "full" : "incremental";
-}
-
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                       char ret_prefix[SR_OBJECT_NAME_BYTES_MAX])
 {
     (void)snprintf(ret_prefix, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/%s/", cluster_id,
-                   folder_of(kind));
+                   sr_archive_kind_text(kind));
 }
 
 /* Write @number with at least @min_digits digits. Returns the end of them. */

@@ -31,12 +31,6 @@ static const char *name_of(struct sr_owner_version version, char out[SR_TARGET_N
 
 /* ---- Writing ---- */
 
-static void append_packed(const ProtobufCMessage *message, struct sr_buf *out)
-{
-    size_t size = protobuf_c_message_get_packed_size(message);
-    (void)protobuf_c_message_pack(message, sr_buf_extend(out, size));
-}
-
 int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
                    const Strongroom__Lineage *lineage, const struct sr_backup_secret *secret,
                    const Strongroom__BackupCatalog *catalog, struct sr_err *err)
@@ -49,12 +43,12 @@ int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
     signers.manifest.kind = SR_ARCHIVE_FULL;
     sr_signers_fill(&signers, catalog, secret->public_key);
     if (sr_lineage_last(lineage) != NULL) {
-        append_packed(&lineage->base, &packed);
+        sr_message_append(&packed, &lineage->base);
     }
     body.lineage = (ProtobufCBinaryData){packed.size, packed.data};
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
-    append_packed(&body.base, &payload);
+    sr_message_append(&payload, &body.base);
     SR_TRY(sr_signed_pack(LABEL, secret->signing_seed,
                           (struct sr_bytes){payload.data, payload.size}, &file, err));
     /* another member may be storing the same version */

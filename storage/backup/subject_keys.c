@@ -106,8 +106,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     body.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
-    (void)strongroom__subject_keys__pack(
-        &body, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&body)));
+    sr_message_append(&payload, &body.base);
     int status = sr_signed_pack(LABEL, secret->signing_seed,
                                 (struct sr_bytes){payload.data, payload.size}, file, err);
     sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
@@ -184,8 +183,8 @@ static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_
         memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
         return sr_err_set(err, SR_AGAIN, "the backup secret was rotated in the meantime");
     }
-    SR_TRY(keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
-                       sr_bytes_of(body->object), key, err));
+    SR_TRY(
+        keys.unwrap(keys.arg, sr_bytes_from(body->wrapped), sr_bytes_of(body->object), key, err));
     SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
     file->size -= SR_AEAD_TAG_BYTES;
     return sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,

@@ -74,4 +74,14 @@ enum {
 /* Fills @out with random bytes from the kernel. Aborts on failure. */
 void sr_random_bytes(void *out, size_t size);
 
+/* Returns a random ID other than 0. */
+static inline uint64_t sr_random_id(void)
+{
+    uint64_t id = 0;
+    while (id == 0) {
+        sr_random_bytes(&id, sizeof(id));
+    }
+    return id;
+}
+
 #endif

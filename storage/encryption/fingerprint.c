@@ -2,11 +2,11 @@
  *
  * Formats and parses the fingerprints of signing keys.
  */
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/hex.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
 
@@ -18,10 +18,7 @@ void sr_fingerprint(const uint8_t public_key[SR_SIGNING_BYTES],
 {
     uint8_t digest[SR_SHA256_BYTES];
     sr_check(sr_sha256((struct sr_bytes){public_key, SR_SIGNING_BYTES}, digest, NULL) == SR_OK);
-    int used = snprintf(ret_text, SR_FINGERPRINT_CHARS + 1, PREFIX);
-    for (size_t i = 0; i < sizeof(digest); i++) {
-        used += snprintf(ret_text + used, 3, "%02x", digest[i]);
-    }
+    sr_hex(digest, sizeof(digest), stpcpy(ret_text, PREFIX));
 }
 
 static const char *digits_of(const char *text)

@@ -7,14 +7,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/secret.h"
 #include "base/shell.h"
 
@@ -27,33 +26,6 @@
 #define PACKAGED_FILE       "/etc/strongroom/master.key"
 #define PACKAGED_CREDENTIAL "master.key"
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    if (c >= 'A' && c <= 'F') {
-        return c - 'A' + 10;
-    }
-    return -1;
-}
-
-static bool parse_digits(const uint8_t *text, uint8_t master_key[SR_KEY_BYTES])
-{
-    for (size_t i = 0; i < SR_KEY_BYTES; i++) {
-        int high = hex_digit(text[2 * i]);
-        int low = hex_digit(text[2 * i + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        master_key[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
-}
-
 /* Parses the @size bytes of the NUL-terminated @text. Returns false if they are not valid keys. */
 static bool parse_master_keys(const char *text, size_t size, struct sr_master_keys *master_keys)
 {
@@ -64,7 +36,8 @@ static bool parse_master_keys(const char *text, size_t size, struct sr_master_ke
     for (size_t at = 0; at < size; at += strspn(text + at, "\r\n")) {
         if (master_keys->count == SR_MASTER_KEYS_MAX ||
             strcspn(text + at, "\r\n") != KEY_HEX_BYTES ||
-            !parse_digits((const uint8_t *)text + at, master_keys->keys[master_keys->count++])) {
+            !sr_hex_parse((const uint8_t *)text + at, SR_KEY_BYTES,
+                          master_keys->keys[master_keys->count++])) {
             return false;
         }
         at += KEY_HEX_BYTES;
@@ -114,14 +87,13 @@ static int from_file(const char *path, char *text, struct sr_master_keys *master
 static int from_credential(const char *name, char *text, struct sr_master_keys *master_keys,
                            struct sr_err *err)
 {
-    char path[PATH_MAX];
     const char *dir = getenv("CREDENTIALS_DIRECTORY");
     if (dir == NULL) {
         return sr_err_set(err, SR_NOT_FOUND,
                           "systemd provided no credentials: run this process from its unit, or "
                           "with systemd-run (docs/operations/keys.md)");
     }
-    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    const char *path = SR_PATH(dir, name);
     return from_file(path, text, master_keys, err);
 }
 

@@ -37,6 +37,7 @@ struct sr_master_keys {
 int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *canceled,
                         struct sr_master_keys **ret, struct sr_err *err);
 void sr_master_keys_free(struct sr_master_keys *master_keys); /* wipes; NULL is fine */
+SR_DEFINE_AUTO_PTR(sr_master_keys_free, struct sr_master_keys *);
 
 /* "encryption.master_key.file", "encryption.master_key.command" or
  * "encryption.master_key.credential". */

@@ -33,12 +33,6 @@ static void append_frame(struct sr_buf *out, size_t size)
     sr_buf_append_u32(out, sr_crc32(out->data + begin, MAGIC_BYTES + 4));
 }
 
-/* protobuf-c only reads what it packs. */
-static ProtobufCBinaryData as_data(struct sr_bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.size, sr_unconst(bytes.data)};
-}
-
 int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], struct sr_bytes payload,
                    struct sr_buf *out, struct sr_err *err)
 {
@@ -52,7 +46,7 @@ int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], stru
     sr_buf_close(&message);
     SR_TRY(status);
     SR_TRY(sr_ed25519_public(seed, public_key, err));
-    document.payload = as_data(payload);
+    document.payload = sr_binary_from(payload);
     document.signature = (ProtobufCBinaryData){sizeof(signature), signature};
     document.public_key = (ProtobufCBinaryData){sizeof(public_key), public_key};
     size_t size = strongroom__signed_document__get_packed_size(&document);
@@ -117,7 +111,7 @@ static int check_document(const char *label, const Strongroom__SignedDocument *d
         return sr_err_set(err, SR_CORRUPT,
                           "edited: the document is malformed or not canonically encoded");
     }
-    make_message(label, (struct sr_bytes){document->payload.data, document->payload.len}, &message);
+    make_message(label, sr_bytes_from(document->payload), &message);
     int status =
         sr_ed25519_verify(document->public_key.data, (struct sr_bytes){message.data, message.size},
                           document->signature.data, err);

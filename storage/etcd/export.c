@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/leasepb.pb-c.h"
+#include "proto/message.h"
 #include "storage/etcd/bolt_format.h"
 #include "storage/etcd/bolt_writer.h"
 #include "storage/etcd/pair.h"
@@ -92,10 +93,9 @@ static int add_leases(struct export *export, struct sr_err *err)
         lease.ttl = leases[i].ttl;
         sr_put_u64(key, (uint64_t)lease.id);
         sr_buf_clear(&export->value);
-        size_t size = leasepb__lease__get_packed_size(&lease);
-        (void)leasepb__lease__pack(&lease, sr_buf_extend(&export->value, size));
+        sr_message_append(&export->value, &lease.base);
         SR_TRY(sr_bolt_writer_add(export->writer, (struct sr_bytes){key, sizeof(key)},
-                                  (struct sr_bytes){export->value.data, size}, err));
+                                  sr_buf_bytes(&export->value), err));
     }
     return SR_OK;
 }

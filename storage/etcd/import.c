@@ -368,9 +368,9 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
         return SR_OK; /* `etcdutl snapshot restore --bump-revision` marks a revision like that */
     }
     SR_TRY(check_pair(pair, meta->mod_revision, err));
-    version.key = (struct sr_bytes){pair->key.data, pair->key.len};
+    version.key = sr_bytes_from(pair->key);
     if (!meta->tombstone) {
-        version.value = (struct sr_bytes){pair->value.data, pair->value.len};
+        version.value = sr_bytes_from(pair->value);
         meta->create_revision = pair->create_revision;
         meta->version = pair->version;
         meta->lease = pair->lease;

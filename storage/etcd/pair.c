@@ -5,28 +5,23 @@
 #include "storage/etcd/pair.h"
 
 #include "proto/kv.pb-c.h"
-
-static ProtobufCBinaryData binary(struct sr_bytes bytes)
-{
-    return (ProtobufCBinaryData){bytes.size, sr_unconst(bytes.data)};
-}
+#include "proto/message.h"
 
 size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_TOMBSTONE_BYTES],
                       struct sr_buf *value)
 {
     const struct sr_version *version = &item->version;
     Mvccpb__KeyValue pair = MVCCPB__KEY_VALUE__INIT;
-    pair.key = binary(item->key);
+    pair.key = sr_binary_from(item->key);
     if (!version->tombstone) {
         pair.create_revision = version->create_revision;
         pair.mod_revision = version->mod_revision;
         pair.version = version->version;
-        pair.value = binary(item->value);
+        pair.value = sr_binary_from(item->value);
         pair.lease = version->lease;
     }
     sr_buf_clear(value);
-    (void)mvccpb__key_value__pack(&pair,
-                                  sr_buf_extend(value, mvccpb__key_value__get_packed_size(&pair)));
+    sr_message_append(value, &pair.base);
     etcd_revision_pack(name, version->mod_revision, version->sub);
     name[ETCD_REVISION_BYTES] = ETCD_TOMBSTONE;
     return version->tombstone ? ETCD_TOMBSTONE_BYTES : ETCD_REVISION_BYTES;

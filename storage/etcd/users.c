@@ -26,8 +26,7 @@ static int add_message(struct sr_bolt_writer *writer, const char *name,
                        const ProtobufCMessage *message, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
-    size_t size = protobuf_c_message_get_packed_size(message);
-    (void)protobuf_c_message_pack(message, sr_buf_extend(&packed, size));
+    sr_message_append(&packed, message);
     return sr_bolt_writer_add(writer, sr_bytes_of(name),
                               (struct sr_bytes){packed.data, packed.size}, err);
 }

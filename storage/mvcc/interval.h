@@ -18,4 +18,16 @@ struct sr_interval {
 };
 bool sr_interval_contains(const struct sr_interval *interval, struct sr_bytes key);
 
+/* Whether @interval is one key. */
+static inline bool sr_interval_is_single(const struct sr_interval *interval)
+{
+    return interval->end.size == 0;
+}
+
+/* Whether @interval has no upper bound. */
+static inline bool sr_interval_is_open_ended(const struct sr_interval *interval)
+{
+    return interval->end.size == 1 && interval->end.data[0] == 0;
+}
+
 #endif

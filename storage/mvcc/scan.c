@@ -251,23 +251,13 @@ struct sr_scan {
     size_t gap_weight; /* of the tombstones that were examined in it */
 };
 
-static bool is_single(const struct sr_interval *interval)
-{
-    return interval->end.size == 0;
-}
-
-static bool is_open_ended(const struct sr_interval *interval)
-{
-    return interval->end.size == 1 && interval->end.data[0] == 0;
-}
-
 /* Whether @key is before the end of the interval. It is known to be at or after the beginning. */
 static bool before_end(const struct sr_interval *interval, struct sr_bytes key)
 {
-    if (is_single(interval)) {
+    if (sr_interval_is_single(interval)) {
         return sr_bytes_equal(key, interval->begin);
     }
-    return is_open_ended(interval) || sr_bytes_compare(key, interval->end) < 0;
+    return sr_interval_is_open_ended(interval) || sr_bytes_compare(key, interval->end) < 0;
 }
 
 bool sr_interval_contains(const struct sr_interval *interval, struct sr_bytes key)

@@ -5,13 +5,12 @@
  */
 #include "storage/mvcc/store.h"
 
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "proto/file_names.h"
 #include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -140,11 +139,10 @@ bool sr_store_has_space(const struct sr_store *store)
 
 int sr_store_verify_file(const struct sr_store *store, struct sr_err *err)
 {
-    char path[PATH_MAX + 16];
     mdb_filehandle_t fd = -1;
 
     sr_check(mdb_env_get_fd(store->lmdb.env, &fd) == MDB_SUCCESS);
-    (void)snprintf(path, sizeof(path), "%s/data.mdb", store->dir);
+    const char *path = SR_PATH(store->dir, SR_FILE_DATABASE);
     return sr_file_verify_open(path, fd, err);
 }
 

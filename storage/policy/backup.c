@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "storage/target/target.h"
+
 static const char *target_path(char out[SR_CONFIG_PATH_MAX], unsigned i, const char *field)
 {
     (void)snprintf(out, SR_CONFIG_PATH_MAX, "backup.targets[%u]%s%s", i, field[0] == 0 ? "" : ".",
@@ -71,20 +73,6 @@ static int check_region(const struct sr_config_source *source,
                             "\"%s\" is not in backup.allowed_regions", region);
 }
 
-/* Ignores trailing slashes. */
-static bool is_same_url(const char *url, const char *other)
-{
-    size_t size = strlen(url);
-    size_t other_size = strlen(other);
-    while (size > 0 && url[size - 1] == '/') {
-        size--;
-    }
-    while (other_size > 0 && other[other_size - 1] == '/') {
-        other_size--;
-    }
-    return size == other_size && memcmp(url, other, size) == 0;
-}
-
 /* Both may be NULL. */
 static bool is_same_text(const char *text, const char *other)
 {
@@ -102,7 +90,7 @@ static int check_target(const struct sr_config_source *source,
                                     "\"%s\" is already used by backup.targets[%u]", target->name,
                                     k);
         }
-        if (is_same_url(target->url, backup->targets[k].url) &&
+        if (sr_target_same_url(target->url, backup->targets[k].url) &&
             is_same_text(target->endpoint, backup->targets[k].endpoint)) {
             return sr_config_reject(source, err, target_path(path, i, "url"),
                                     "same location as backup.targets[%u]; their backups would "

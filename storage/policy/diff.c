@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/siphash.h"
+#include "proto/message.h"
 
 struct sr_policy_entry {
     Strongroom__V1__PolicySetting setting;
@@ -104,10 +105,8 @@ uint64_t sr_policy_id(const struct sr_policy *policy)
     static const uint8_t key[SR_SIPHASH_KEY_BYTES];
     struct sr_policy_settings settings;
     sr_policy_settings_open(&settings, policy);
-    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&settings.request.base));
-    uint64_t id = sr_siphash(
-        key, (struct sr_bytes){packed, protobuf_c_message_pack(&settings.request.base, packed)});
-    sr_free(packed);
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    uint64_t id = sr_siphash(key, sr_message_append(&packed, &settings.request.base));
     sr_policy_settings_close(&settings);
     return id;
 }

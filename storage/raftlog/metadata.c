@@ -11,9 +11,10 @@
 
 #include "base/check.h"
 #include "base/file.h"
+#include "proto/file_names.h"
 #include "storage/raftlog/internal.h"
 
-#define NAME         "manifest"
+#define NAME         SR_FILE_MANIFEST
 #define TEMPORARY    "manifest.tmp"
 #define HEADER_BYTES (SR_RAFTLOG_PREAMBLE_BYTES + 8)
 /* The file holds a configuration and a few numbers, so a larger one is invalid. */

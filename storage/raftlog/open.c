@@ -22,6 +22,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/file_names.h"
 #include "storage/raftlog/internal.h"
 
 #define SEGMENT_BYTES_DEFAULT ((size_t)16 * 1024 * 1024)
@@ -63,7 +64,7 @@ static bool parse_name(const char *name, uint64_t *ret)
 static void add_name(struct listing *listing, const char *name)
 {
     uint64_t number = 0;
-    listing->metadata |= strcmp(name, "manifest") == 0;
+    listing->metadata |= strcmp(name, SR_FILE_MANIFEST) == 0;
     listing->temporary |= strcmp(name, "manifest.tmp") == 0;
     if (!parse_name(name, &number)) {
         return;

@@ -7,17 +7,16 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "proto/file_names.h"
 #include "storage/raftlog/internal.h"
 
-#define NAME            "vote"
+#define NAME            SR_FILE_VOTE
 #define FILE_BYTES      ((size_t)2 * SR_RAFTLOG_SECTOR)
 #define HEADER_BYTES    (SR_RAFTLOG_PREAMBLE_BYTES + 16)
 #define ENCRYPTED_BYTES 56
@@ -113,10 +112,9 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
 
 int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err)
 {
-    char path[PATH_MAX + 8];
     uint8_t file[FILE_BYTES + 1];
     struct sr_raftlog_vote stored = {0};
-    (void)snprintf(path, sizeof(path), "%s/" NAME, log->dir);
+    const char *path = SR_PATH(log->dir, NAME);
     SR_TRY(sr_file_verify_open(path, log->vote_fd, err));
     int64_t size = sr_file_pread(log->vote_fd, file, sizeof(file), 0);
     if (size < 0) {

@@ -4,11 +4,11 @@
  * its records back, so for a large state a second thread runs it. The records are then read under
  * the protection that a running node has (decision 0050).
  */
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
 #include "base/thread.h"
+#include "proto/file_names.h"
 #include "storage/mvcc/lmdb/index_check.h"
 #include "storage/mvcc/lmdb/pages.h"
 #include "storage/snapshot/writer_impl.h"
@@ -50,11 +50,10 @@ struct full_check {
 /* Runs the checks that opening the store has skipped. */
 static int check_fully(struct sr_store *store, struct sr_err *err)
 {
-    char path[PATH_MAX + 16];
     bool is_empty = false;
     MDB_txn *txn = NULL;
 
-    (void)snprintf(path, sizeof(path), "%s/data.mdb", store->dir);
+    const char *path = SR_PATH(store->dir, SR_FILE_DATABASE);
     SR_TRY(sr_pages_check(path, "idx", &is_empty, err));
     store->lmdb.fully_checked = true; /* views do not read it */
     sr_lmdb_enter(&store->lmdb);

@@ -13,30 +13,22 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/secret.h"
 #include "base/shell.h"
 #include "storage/target/credentials_aws.h"
 
 static int read_all(int fd, const char *path, char *text, size_t *ret_size, struct sr_err *err)
 {
-    size_t size = 0;
-    for (;;) {
-        ssize_t got = read(fd, text + size, SR_CREDENTIALS_TEXT_MAX - size);
-        if (got < 0 && errno == EINTR) {
-            continue;
-        }
-        if (got < 0) {
-            return sr_err_errno(err, SR_NOT_FOUND, errno, "credentials file %s", path);
-        }
-        size += (size_t)got;
-        if (got == 0) {
-            *ret_size = size;
-            return SR_OK;
-        }
-        if (size == SR_CREDENTIALS_TEXT_MAX) {
-            return sr_err_set(err, SR_INVALID, "credentials file %s: too large", path);
-        }
+    int64_t size = sr_file_pread(fd, text, SR_CREDENTIALS_TEXT_MAX, 0);
+    if (size < 0) {
+        return sr_err_errno(err, SR_NOT_FOUND, (int)-size, "credentials file %s", path);
     }
+    if (size == SR_CREDENTIALS_TEXT_MAX) {
+        return sr_err_set(err, SR_INVALID, "credentials file %s: too large", path);
+    }
+    *ret_size = (size_t)size;
+    return SR_OK;
 }
 
 static int read_file(const char *path, char *text, size_t *ret_size, struct sr_err *err)

@@ -126,14 +126,6 @@ static int check_canceled(const struct sr_target *target, struct sr_err *err)
  * Symbolic links below DIR are never followed. An attacker with access to the backup storage could
  * otherwise plant a link that makes the node overwrite or remove its own files. */
 
-/* SR_INVALID when the path is too long. */
-static int join_path(const struct sr_target *target, const char *name, char out[PATH_MAX],
-                     struct sr_err *err)
-{
-    int size = snprintf(out, PATH_MAX, "%s/%s", ((const struct sr_file_target *)target)->dir, name);
-    return size < PATH_MAX ? SR_OK : sr_err_set(err, SR_INVALID, "the path is too long");
-}
-
 static int is_directory(const char *path, struct sr_err *err)
 {
     struct stat info;
@@ -235,7 +227,7 @@ static int file_put_begin(struct sr_target *target, const char *name,
     }
     snprintf(incoming, sizeof(incoming), "%s%016llx", sr_file_incoming_of(name),
              (unsigned long long)random);
-    SR_TRY(join_path(target, incoming, put->incoming, err));
+    sr_path_join(put->incoming, sr_file_target_of(target)->dir, incoming);
     put->fd = open(put->incoming, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (put->fd < 0) {
         return sr_file_fail(err, "create a file");
@@ -464,8 +456,7 @@ static void classify_entry(DIR *dir, const struct dirent *entry, const char *par
 static int walk_one(const char *root, const char *parent, const char *prefix,
                     struct sr_file_names *files, struct sr_file_names *dirs, struct sr_err *err)
 {
-    char path[PATH_MAX + SR_TARGET_NAME_MAX];
-    snprintf(path, sizeof(path), "%s/%s", root, parent);
+    const char *path = SR_PATH(root, parent);
     DIR *dir = opendir(path);
     if (dir == NULL) {
         return errno == ENOENT && parent[0] != 0

@@ -153,7 +153,7 @@ static bool parse_range(const char *text, uint64_t *ret_begin, uint64_t *ret_tot
            *text++ == '/' && parse_number(&text, ret_total);
 }
 
-static uint64_t time_of(const char *text)
+uint64_t sr_http_time(const char *text)
 {
     struct tm when = {0};
     if (strptime(text, "%a, %d %b %Y %H:%M:%S GMT", &when) == NULL) {
@@ -201,12 +201,12 @@ static void parse_header(struct sr_http_response *response, const char *line, si
         bool is_number = parse_number(&text, &number) && number <= UINT_MAX;
         response->retry_after_s = is_number ? (unsigned)number : 0;
     } else if (match_header(line, size, "date", value, sizeof(value))) {
-        response->date_ms = time_of(value);
+        response->date_ms = sr_http_time(value);
     } else if (match_header(line, size, "last-modified", value, sizeof(value))) {
-        response->modified_ms = time_of(value);
+        response->modified_ms = sr_http_time(value);
     } else if (match_header(line, size, "x-amz-object-lock-retain-until-date", value,
                             sizeof(value))) {
-        response->retain_until_ms = time_of(value);
+        response->retain_until_ms = sr_http_time(value);
     } else if (match_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
         response->object_lock_held = strcasecmp(value, "ON") == 0;
     }

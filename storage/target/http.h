@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/rfc3339.h"
 #include "storage/target/credentials.h"
 #include "storage/target/stall_detector.h"
 #include "storage/target/target.h"
@@ -104,5 +105,9 @@ void sr_http_step(struct sr_http *http, unsigned wait_ms);
 void sr_http_close(struct sr_http *http, struct sr_http_exchange *exchange);
 /* Any thread: make a waiting sr_http_step return. */
 void sr_http_wake(struct sr_http *http);
+
+/* Parses a server's time in UTC, in the format of HTTP or ISO 8601. Unlike sr_rfc3339_parse, it
+ * ignores what follows the seconds. Returns ms since 1970, or 0 if @text is invalid. */
+uint64_t sr_http_time(const char *text);
 
 #endif

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "storage/target/s3.h"
@@ -57,12 +56,6 @@ static bool is_container(const struct page *page, const char *name)
     return false;
 }
 
-static uint64_t time_of(const char *text)
-{
-    struct tm when = {0};
-    return strptime(text, "%Y-%m-%dT%H:%M:%S", &when) == NULL ? 0 : (uint64_t)timegm(&when) * 1000;
-}
-
 static void on_field(struct entry *entry, const char *name, const char *text)
 {
     if (strcmp(name, "Key") == 0) {
@@ -73,7 +66,7 @@ static void on_field(struct entry *entry, const char *name, const char *text)
     } else if (strcmp(name, "Size") == 0 && text[0] >= '0' && text[0] <= '9') {
         entry->size = strtoull(text, NULL, 10);
     } else if (strcmp(name, "LastModified") == 0 || strcmp(name, "Initiated") == 0) {
-        entry->when_ms = time_of(text);
+        entry->when_ms = sr_http_time(text);
     }
 }
 

@@ -6,11 +6,11 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/rfc3339.h"
 #include "storage/target/s3.h"
 
 #define SR_S3_PARTS_MAX 10000 /* S3's limit per upload */
@@ -211,8 +211,6 @@ static void parts_close(struct sr_s3_put *put)
     put->sent = NULL;
 }
 
-#define DATE_MAX 32
-
 /* ---- Object attributes ---- */
 
 static const char *lock_mode(const struct sr_s3_put *put)
@@ -220,17 +218,14 @@ static const char *lock_mode(const struct sr_s3_put *put)
     return put->s3->object_lock_mode == SR_TARGET_LOCK_COMPLIANCE ? "COMPLIANCE" : "GOVERNANCE";
 }
 
-static void lock_date(const struct sr_s3_put *put, char out[DATE_MAX])
+static void lock_date(const struct sr_s3_put *put, char out[SR_RFC3339_CHARS])
 {
-    struct tm when;
-    time_t seconds = (time_t)(put->base.options.retain_until_ms / 1000);
-    gmtime_r(&seconds, &when);
-    strftime(out, DATE_MAX, "%Y-%m-%dT%H:%M:%SZ", &when);
+    sr_rfc3339_text(put->base.options.retain_until_ms / 1000 * 1000, out);
 }
 
 static void add_lock(struct sr_s3_request *request, const struct sr_s3_put *put)
 {
-    char date[DATE_MAX];
+    char date[SR_RFC3339_CHARS];
     lock_date(put, date);
     sr_s3_header(request, "x-amz-object-lock-mode", lock_mode(put));
     sr_s3_header(request, "x-amz-object-lock-retain-until-date", date);
@@ -343,32 +338,27 @@ static int begin_upload(struct sr_s3_put *put, struct sr_err *err)
     return SR_OK;
 }
 
-static void append_text(struct sr_buf *out, const char *text)
-{
-    sr_buf_append(out, text, strlen(text));
-}
-
 static struct sr_buf list_parts(const struct sr_s3_put *put)
 {
     struct sr_buf out = {0};
-    append_text(&out, "<CompleteMultipartUpload "
-                      "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+    sr_buf_append_text(&out, "<CompleteMultipartUpload "
+                             "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
     for (unsigned i = 0; i < put->sent_count; i++) {
         char number[16];
         snprintf(number, sizeof(number), "%u", i + 1);
-        append_text(&out, "<Part><PartNumber>");
-        append_text(&out, number);
-        append_text(&out, "</PartNumber><ETag>");
-        append_text(&out, put->sent[i].etag);
-        append_text(&out, "</ETag>");
+        sr_buf_append_text(&out, "<Part><PartNumber>");
+        sr_buf_append_text(&out, number);
+        sr_buf_append_text(&out, "</PartNumber><ETag>");
+        sr_buf_append_text(&out, put->sent[i].etag);
+        sr_buf_append_text(&out, "</ETag>");
         if (put->s3->checksum_sha256) {
-            append_text(&out, "<ChecksumSHA256>");
-            append_text(&out, put->sent[i].sha256);
-            append_text(&out, "</ChecksumSHA256>");
+            sr_buf_append_text(&out, "<ChecksumSHA256>");
+            sr_buf_append_text(&out, put->sent[i].sha256);
+            sr_buf_append_text(&out, "</ChecksumSHA256>");
         }
-        append_text(&out, "</Part>");
+        sr_buf_append_text(&out, "</Part>");
     }
-    append_text(&out, "</CompleteMultipartUpload>");
+    sr_buf_append_text(&out, "</CompleteMultipartUpload>");
     return out;
 }
 
@@ -491,7 +481,7 @@ static int put_single_request(struct sr_s3_put *put, struct sr_err *err)
 /* Some servers (Ceph 16) ignore an upload's lock headers, so lock the object after the upload. */
 static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
 {
-    char document[160], date[DATE_MAX];
+    char document[160], date[SR_RFC3339_CHARS];
     lock_date(put, date);
     int size = snprintf(document, sizeof(document),
                         "<Retention><Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>"

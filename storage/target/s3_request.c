@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/secret.h"
 #include "storage/target/s3.h"
 
@@ -196,7 +197,6 @@ static void drop_headers(struct sr_s3_request *request)
 
 static bool digest_body(struct sr_s3_request *request)
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t sha256[EVP_MAX_MD_SIZE], md5[EVP_MAX_MD_SIZE];
     unsigned sha256_size = 0, md5_size = 0;
     const void *body = request->body_size == 0 ? "" : request->body;
@@ -204,11 +204,7 @@ static bool digest_body(struct sr_s3_request *request)
         EVP_Digest(body, request->body_size, md5, &md5_size, EVP_md5(), NULL) != 1) {
         return false;
     }
-    for (unsigned i = 0; i < sha256_size; i++) {
-        request->body_hash[2 * i] = digits[sha256[i] >> 4];
-        request->body_hash[2 * i + 1] = digits[sha256[i] & 15];
-    }
-    request->body_hash[2 * sha256_size] = 0;
+    sr_hex(sha256, sha256_size, request->body_hash);
     EVP_EncodeBlock((unsigned char *)request->body_md5, md5, (int)md5_size);
     EVP_EncodeBlock((unsigned char *)request->body_sha256, sha256, (int)sha256_size);
     request->has_digest = true;

@@ -417,3 +417,16 @@ int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)
     SR_TRY_PREFIX(check_guard(target, "", err), err, "%s", target->title);
     return probe_by_writing(target, err);
 }
+
+bool sr_target_same_url(const char *url, const char *other)
+{
+    size_t size = strlen(url);
+    size_t other_size = strlen(other);
+    while (size > 0 && url[size - 1] == '/') {
+        size--;
+    }
+    while (other_size > 0 && other[other_size - 1] == '/') {
+        other_size--;
+    }
+    return size == other_size && memcmp(url, other, size) == 0;
+}

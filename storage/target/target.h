@@ -249,4 +249,7 @@ int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err);
 
+/* Compares the URLs of two targets, ignoring trailing slashes. */
+bool sr_target_same_url(const char *url, const char *other);
+
 #endif

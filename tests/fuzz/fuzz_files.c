@@ -10,7 +10,7 @@
  *   5  DIR/format
  *   6  DIR/format, with a valid checksum added
  *   7  DIR/joined, with a valid digest added
- *   8  DIR/join-peers
+ *   8  DIR/join-peers, with a valid digest added
  */
 #include "storage/encryption/keyring.c" /* for its list of keys */
 
@@ -174,15 +174,20 @@ static void load_format(const uint8_t *data, size_t size, bool is_whole)
     (void)sr_datadir_identity(scratch_dir(), &cluster, &member, &err);
 }
 
+static void write_message_file(const char *name, const uint8_t *data, size_t size)
+{
+    struct sr_buf file = {0};
+    sr_buf_append(&file, data, size);
+    sr_check(EVP_Q_digest(NULL, "SHA256", NULL, data, size, sr_buf_extend(&file, 32), NULL) == 1);
+    scratch_write(name, file.data, file.size);
+    sr_buf_close(&file);
+}
+
 static void load_joined(const uint8_t *data, size_t size)
 {
     Strongroom__JoinReply *joined = NULL;
-    struct sr_buf file = {0};
     struct sr_err err;
-    sr_buf_append(&file, data, size);
-    sr_check(EVP_Q_digest(NULL, "SHA256", NULL, data, size, sr_buf_extend(&file, 32), NULL) == 1);
-    scratch_write("joined", file.data, file.size);
-    sr_buf_close(&file);
+    write_message_file("joined", data, size);
     if (sr_joined_read(scratch_dir(), &joined, &err) != SR_OK) {
         return;
     }
@@ -199,7 +204,7 @@ static void load_peers(const uint8_t *data, size_t size)
 {
     struct sr_err err;
     struct sr_config *config = make_config();
-    scratch_write("join-peers", data, size);
+    write_message_file("join-peers", data, size);
     if (sr_rejoin_load(config, &err) == SR_OK) {
         sr_check(config->cluster.join != NULL && config->cluster.join->peers_count >= 1 &&
                  config->cluster.join->peers_count <= SR_MEMBERS_MAX);

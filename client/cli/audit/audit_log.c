@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "client/cli/util/input.h"
 #include "client/cli/util/progress.h"
+#include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/backup/manifest.h"
 #include "storage/encryption/signed.h"
@@ -59,9 +60,7 @@ static int find_newly_moved(struct node_copy *node, uint64_t at, struct sr_err *
     struct sr_audit_checkpoint now = {0};
     int status = response == NULL
                      ? err->status
-                     : sr_audit_checkpoint_open(
-                           (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
-                           &now, err);
+                     : sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &now, err);
     if (status == SR_OK) {
         status = now.expiry.base.number <= at && at < now.prune_record.base.number
                      ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
@@ -213,9 +212,8 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     node->copy.is_current = true;
     add_checks(log, node->copy.name, response);
     log->copies[log->count++] = &node->copy;
-    return sr_audit_checkpoint_open(
-        (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
-        &node->copy.checkpoint, err);
+    return sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &node->copy.checkpoint,
+                                    err);
 }
 
 int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)

@@ -15,7 +15,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/clock.h"
+#include "base/file.h"
+#include "base/hex.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
@@ -89,10 +92,9 @@ static void print_result(const struct sr_restore_test_result *result)
                             (json_int_t)result->versions),
                   "restored       %" PRIu64 " versions, up to revision %" PRId64 "\n",
                   result->versions, body->revision);
-    output_result(NULL, "state hash     ");
-    for (size_t i = 0; i < body->state_hash.len; i++) {
-        output_result(NULL, "%02x", body->state_hash.data[i]);
-    }
+    SR_AUTO_PTR(sr_free) char *hash = sr_alloc(2 * body->state_hash.len + 1);
+    output_result(NULL, "state hash     %s",
+                  sr_hex(body->state_hash.data, body->state_hash.len, hash));
     output_result(NULL, ", matches the manifest\ndownloaded     %s; the test took %.1f s\n",
                   text_size(body->bytes, (char[TEXT_SIZE_CHARS]){0}),
                   (double)(body->finished_ms - body->started_ms) / 1000);
@@ -139,9 +141,8 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
     char tester[sizeof(host) + 32];
     (void)snprintf(tester, sizeof(tester), "strongroom backup test on %s", host);
     char work[PATH_MAX];
-    if (snprintf(work, sizeof(work), "%s/strongroom-restore-test-XXXXXX", restore_test->work) >=
-            (int)sizeof(work) ||
-        mkdtemp(work) == NULL) {
+    sr_path_join(work, restore_test->work, "strongroom-restore-test-XXXXXX");
+    if (mkdtemp(work) == NULL) {
         return sr_err_errno(&restore_test->err, SR_IO, errno, "failed to create a directory in %s",
                             restore_test->work);
     }

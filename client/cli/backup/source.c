@@ -77,19 +77,6 @@ int source_parse(const struct command_context *ctx, struct source *source)
 
 /* ---- The target ---- */
 
-static bool same_url(const char *a, const char *b)
-{
-    size_t size_a = strlen(a);
-    size_t size_b = strlen(b);
-    while (size_a > 0 && a[size_a - 1] == '/') {
-        size_a--;
-    }
-    while (size_b > 0 && b[size_b - 1] == '/') {
-        size_b--;
-    }
-    return size_a == size_b && memcmp(a, b, size_a) == 0;
-}
-
 /* Returns the configured target that the options select, or NULL. */
 static const struct sr_config_target *find_target(const struct source *source,
                                                   const struct sr_config *config)
@@ -98,7 +85,7 @@ static const struct sr_config_target *find_target(const struct source *source,
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
         const struct sr_config_target *target = &backup->targets[i];
         if (source->target != NULL ? strcmp(target->name, source->target) == 0
-                                   : same_url(target->url, source->flags.url)) {
+                                   : sr_target_same_url(target->url, source->flags.url)) {
             return target;
         }
     }

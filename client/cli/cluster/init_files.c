@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/duration.h"
+#include "base/file.h"
 #include "base/secret.h"
 #include "base/tree.h"
 #include "client/cli/cluster/init_files.h"
@@ -261,8 +262,7 @@ static bool write_credentials(const struct plan *plan, struct sr_err *err)
         status = sr_err_set(err, SR_INVALID, "--credentials: a session token would expire");
     }
     if (status == SR_OK) {
-        char path[PATH_MAX];
-        snprintf(path, sizeof(path), "%s/backup.credentials", plan->out);
+        const char *path = SR_PATH(plan->out, "backup.credentials");
         snprintf(secret->text, sizeof(secret->text),
                  "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
                  secret->keys.access_key, secret->keys.secret_key);
@@ -297,8 +297,7 @@ static bool import_ca(const struct plan *plan, struct ca *ca, struct sr_err *err
 {
     struct sr_certificate_request request = {.ca_certificate = plan->ca_certificate,
                                              .ca_key = plan->ca_key};
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/%s", plan->out, ca->certificate);
+    const char *path = SR_PATH(plan->out, ca->certificate);
     return sr_certificate_copy_ca(&request, path, err) == SR_OK &&
            succeeded(realpath(plan->ca_key, ca->key) == NULL, plan->ca_key, err);
 }
@@ -339,8 +338,7 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
     static const struct ca monitoring = {"operator/monitoring/ca.crt",
                                          "operator/monitoring/ca.key"};
     struct ca ca = {"operator/ca.crt", "operator/ca.key"};
-    char directory[PATH_MAX];
-    snprintf(directory, sizeof(directory), "%s/operator", plan->out);
+    const char *directory = SR_PATH(plan->out, "operator");
     bool ok = succeeded(mkdir(directory, 0700), plan->out, err) &&
               (plan->credentials == NULL || write_credentials(plan, err)) &&
               (plan->ca_key == NULL || import_ca(plan, &ca, err)) &&

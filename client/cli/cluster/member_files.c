@@ -23,9 +23,8 @@ const struct command_option member_files_options[] = {
 int member_files_open_directory(struct member_files *files, struct command_context *ctx)
 {
     files->out = option_text(ctx, "--out", "");
-    if (strlen(files->out) > PATH_MAX / 2 ||
-        snprintf(files->ca, sizeof(files->ca), "%s/operator/ca.crt", files->out) < 0 ||
-        access(files->ca, R_OK) != 0) {
+    sr_path_join(files->ca, files->out, "operator/ca.crt");
+    if (strlen(files->out) > PATH_MAX / 2 || access(files->ca, R_OK) != 0) {
         return command_usage(ctx, "--out %s: not a directory from `strongroom cluster init`",
                              files->out);
     }

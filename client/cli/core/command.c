@@ -7,6 +7,8 @@
 #include <poll.h>
 #include <string.h>
 
+#include "base/hex.h"
+
 mode_t callers_umask;
 
 const struct command_option common_options[] = {
@@ -96,10 +98,7 @@ static bool parse_request_id(struct command_context *ctx, const char *text)
     if (strspn(text, "0123456789abcdef") != 2 * size || text[2 * size] != 0) {
         return false;
     }
-    for (size_t i = 0; i < size; i++) {
-        ctx->request_id.bytes[i] =
-            (uint8_t)strtoul((char[]){text[2 * i], text[2 * i + 1], 0}, NULL, 16);
-    }
+    (void)sr_hex_parse(text, size, ctx->request_id.bytes);
     ctx->options.repeat = &ctx->request_id;
     return true;
 }
@@ -260,9 +259,7 @@ int command_fail(const struct command_context *ctx)
     }
     char id[2 * sizeof(none) + 1];
     char hint[160];
-    for (size_t i = 0; i < sizeof(none); i++) {
-        snprintf(id + 2 * i, 3, "%02x", result.request_id.bytes[i]);
-    }
+    sr_hex(result.request_id.bytes, sizeof(none), id);
     snprintf(hint, sizeof(hint),
              "to apply the write exactly once, run the same command within nine minutes with "
              "--request-id %s",

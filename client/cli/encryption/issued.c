@@ -84,8 +84,7 @@ static void read_names(X509 *certificate, struct issued *one)
 /* An unreadable list is an error, because a renewal would otherwise revive a revoked identity. */
 static int read_revocation(X509 *certificate, struct issued *one, struct sr_err *err)
 {
-    char path[PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/ca.crl", one->ca_dir);
+    const char *path = SR_PATH(one->ca_dir, "ca.crl");
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return SR_OK;
     }
@@ -102,8 +101,7 @@ static int read_revocation(X509 *certificate, struct issued *one, struct sr_err 
 
 static int describe(struct issued *one, struct sr_err *err)
 {
-    char path[PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/ca.crt", one->ca_dir);
+    const char *path = SR_PATH(one->ca_dir, "ca.crt");
     X509 *certificate = read_certificate(one->path, err);
     X509 *ca = certificate == NULL ? NULL : read_certificate(path, err);
     int status = ca == NULL ? SR_INVALID : read_revocation(certificate, one, err);
@@ -199,8 +197,8 @@ struct renewal {
 static void prepare(const struct issued *one, const char *ca_key, struct renewal *ret)
 {
     struct sr_certificate_request *request = &ret->request;
-    snprintf(ret->ca_certificate, PATH_BYTES, "%s/ca.crt", one->ca_dir);
-    snprintf(ret->ca_key, PATH_BYTES, "%s/ca.key", one->ca_dir);
+    sr_path_join(ret->ca_certificate, one->ca_dir, "ca.crt");
+    sr_path_join(ret->ca_key, one->ca_dir, "ca.key");
     *request = (struct sr_certificate_request){.kind = one->kind,
                                                .common_name = one->name,
                                                .ca_certificate = ret->ca_certificate,

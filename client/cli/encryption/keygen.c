@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/hex.h"
 #include "base/secret.h"
 #include "client/cli/core/command.h"
 #include "client/cli/encryption/keygen.h"
@@ -38,13 +39,8 @@ static int generate_master_key(struct master_key *master_key, struct sr_err *err
         }
         used += n > 0 ? (size_t)n : 0;
     }
-    static const char digits[] = "0123456789abcdef";
-    char *text = master_key->text;
-    for (size_t i = 0; i < MASTER_KEY_BYTES; i++) {
-        *text++ = digits[master_key->bytes[i] >> 4];
-        *text++ = digits[master_key->bytes[i] & 15];
-    }
-    *text = '\n';
+    sr_hex(master_key->bytes, MASTER_KEY_BYTES, master_key->text);
+    master_key->text[sizeof(master_key->text) - 1] = '\n';
     return SR_OK;
 }
 

@@ -117,17 +117,11 @@ static const char *host_of(const struct issued *one)
     return sr_is_name(one->name) && *host != 0 && host[strspn(host, HOST_CHARS)] == 0 ? host : NULL;
 }
 
-static void append_text(struct sr_buf *out, const char *text)
-{
-    sr_buf_append(out, text, strlen(text));
-}
-
 /* Writes the script if there are nodes, and prints what remains to be done. */
 static int write_script(const struct inventory *inventory, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf script = {0};
-    char path[PATH_MAX];
-    append_text(&script, script_head);
+    sr_buf_append_text(&script, script_head);
     for (const struct issued *one = inventory->items; one < inventory->items + inventory->count;
          one++) {
         if (one->is_on_node && host_of(one) == NULL) {
@@ -135,12 +129,12 @@ static int write_script(const struct inventory *inventory, struct sr_err *err)
         } else if (one->is_on_node && !one->is_revoked && !one->is_foreign) {
             char line[3 * ISSUED_NAME_BYTES];
             snprintf(line, sizeof(line), "send %s %s\n", one->name, host_of(one));
-            append_text(&script, line);
+            sr_buf_append_text(&script, line);
         }
     }
     bool has_nodes = script.size > strlen(script_head);
-    append_text(&script, "exit $status\n");
-    snprintf(path, sizeof(path), "%s/" SCRIPT, inventory->dir);
+    sr_buf_append_text(&script, "exit $status\n");
+    const char *path = SR_PATH(inventory->dir, SCRIPT);
     if (has_nodes) {
         SR_TRY(sr_file_replace(path, script.data, script.size, err));
     }

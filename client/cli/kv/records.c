@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 
+#include "base/hex.h"
 #include "base/rfc3339.h"
 #include "proto/api_error.h"
 
@@ -50,9 +51,7 @@ json_t *records_change_json(const struct strongroom_change *change, bool has_val
 json_t *records_blob_json(const struct strongroom_blob_info *info)
 {
     char digest[2 * sizeof(info->digest) + 1];
-    for (size_t i = 0; i < sizeof(info->digest); i++) {
-        snprintf(digest + 2 * i, 3, "%02x", info->digest[i]);
-    }
+    sr_hex(info->digest, sizeof(info->digest), digest);
     return json_pack("{sI ss}", "size", (json_int_t)info->size, "digest", digest);
 }
 

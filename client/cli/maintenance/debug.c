@@ -12,6 +12,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/file.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/input.h"
 #include "client/cli/util/newfile.h"
@@ -66,9 +67,8 @@ static void add_files(struct report *report, const char *folder, const char *dir
                       const char *const *names)
 {
     for (; *names != NULL; names++) {
-        char path[PATH_MAX];
         char name[48];
-        snprintf(path, sizeof(path), "%s/%s", dir, *names);
+        const char *path = SR_PATH(dir, *names);
         snprintf(name, sizeof(name), "%s/%s", folder, *names);
         add_section(report, name,
                     input_read(path, DEBUG_BYTES_MAX, &report->section, &report->err));

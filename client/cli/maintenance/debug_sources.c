@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "client/cli/maintenance/debug.h"
 #include "client/cli/util/input.h"
 
@@ -31,7 +32,7 @@ int debug_capture(int (*work)(void *arg), void *arg, unsigned seconds, struct sr
     }
     int status = child < 0 ? sr_err_errno(err, SR_IO, errno, "fork") : SR_OK;
     close(ends[1]);
-    status = status == SR_OK ? input_read_fd(ends[0], DEBUG_BYTES_MAX, out, err) : status;
+    status = status == SR_OK ? sr_file_read_fd(ends[0], DEBUG_BYTES_MAX, out, err) : status;
     close(ends[0]);
     int end = 0;
     if (child > 0 && waitpid(child, &end, 0) == child && end != 0 && status == SR_OK) {

@@ -17,8 +17,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "client/cli/maintenance/debug.h"
 #include "client/cli/util/input.h"
+#include "proto/file_names.h"
 
 #define FRAMES_MAX     64
 #define THREAD_SECONDS 3
@@ -54,7 +56,7 @@ pid_t debug_find_node(const char *data_dir)
     char text[PATH_MAX];
     char file[64];
     struct stat lock;
-    snprintf(text, sizeof(text), "%s/lock", data_dir);
+    sr_path_join(text, data_dir, SR_FILE_LOCK);
     FILE *locks = stat(text, &lock) == 0 ? fopen("/proc/locks", "re") : NULL;
     if (locks == NULL) {
         return 0;

@@ -31,12 +31,6 @@
 #define DEFAULT_PORT     2379
 #define CERTIFICATE_DAYS 365
 
-static const char *path_of(const struct dev_node *node, const char *name, char path[DEV_PATH_BYTES])
-{
-    snprintf(path, DEV_PATH_BYTES, "%s/%s", node->dir, name);
-    return path;
-}
-
 /* ---- The binary ---- */
 
 /* Searches the colon-separated @dirs, each appended to @base, for strongroomd. */
@@ -144,7 +138,7 @@ static int make_dir(struct dev_node *node, struct sr_err *err)
     const char *parent = getenv("TMPDIR");
     char pattern[PATH_MAX];
     parent = parent != NULL && *parent != 0 ? parent : "/tmp";
-    snprintf(pattern, sizeof(pattern), "%s/strongroom-dev-XXXXXX", parent);
+    sr_path_join(pattern, parent, "strongroom-dev-XXXXXX");
     if (mkdtemp(pattern) == NULL) {
         return sr_err_errno(err, SR_IO, errno, "%s", parent);
     }
@@ -165,7 +159,8 @@ int dev_node_certify(const struct dev_node *node, const char *name, struct sr_er
                                                   .common_name = name,
                                                   .days = CERTIFICATE_DAYS,
                                                   .ca_certificate = node->ca,
-                                                  .ca_key = path_of(node, "ca.key", ca_key)};
+                                                  .ca_key =
+                                                      sr_path_join(ca_key, node->dir, "ca.key")};
     snprintf(certificate, sizeof(certificate), "%s/%.63s.crt", node->dir, name);
     snprintf(key, sizeof(key), "%s/%.63s.key", node->dir, name);
     return sr_certificate_make(&client, certificate, key, err);
@@ -187,13 +182,13 @@ static int write_certificates(struct dev_node *node, struct sr_err *err)
                                                   .address_count = 1,
                                                   .ca_certificate = node->ca,
                                                   .ca_key = ca_key};
-    SR_TRY(sr_certificate_make(&ca, path_of(node, "ca.crt", node->ca),
-                               path_of(node, "ca.key", ca_key), err));
-    path_of(node, "root.crt", node->certificate);
-    path_of(node, "root.key", node->private_key);
+    SR_TRY(sr_certificate_make(&ca, sr_path_join(node->ca, node->dir, "ca.crt"),
+                               sr_path_join(ca_key, node->dir, "ca.key"), err));
+    sr_path_join(node->certificate, node->dir, "root.crt");
+    sr_path_join(node->private_key, node->dir, "root.key");
     SR_TRY(dev_node_certify(node, "root", err));
-    return sr_certificate_make(&server, path_of(node, "dev.crt", certificate),
-                               path_of(node, "dev.key", key), err);
+    return sr_certificate_make(&server, sr_path_join(certificate, node->dir, "dev.crt"),
+                               sr_path_join(key, node->dir, "dev.key"), err);
 }
 
 static int write_master_key(const struct dev_node *node, struct sr_err *err)
@@ -203,7 +198,7 @@ static int write_master_key(const struct dev_node *node, struct sr_err *err)
     if (getentropy(key, sizeof(key)) != 0) {
         return sr_err_errno(err, SR_CRYPTO, errno, "get random bytes");
     }
-    int status = sr_file_write(path_of(node, "master.key", path), key, sizeof(key), err);
+    int status = sr_file_write(sr_path_join(path, node->dir, "master.key"), key, sizeof(key), err);
     explicit_bzero(key, sizeof(key));
     return status;
 }
@@ -213,7 +208,7 @@ static int write_master_key(const struct dev_node *node, struct sr_err *err)
 static int write_policy(const struct dev_node *node, struct sr_err *err)
 {
     char path[DEV_PATH_BYTES];
-    FILE *file = fopen(path_of(node, "policy.yaml", path), "we");
+    FILE *file = fopen(sr_path_join(path, node->dir, "policy.yaml"), "we");
     if (file == NULL) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
@@ -262,7 +257,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
 static int start(struct dev_node *node, const char *program, struct sr_err *err)
 {
     char config[DEV_PATH_BYTES];
-    SR_TRY(write_config(node, path_of(node, "strongroom.yaml", config), err));
+    SR_TRY(write_config(node, sr_path_join(config, node->dir, "strongroom.yaml"), err));
     SR_TRY(write_policy(node, err));
     pid_t parent = getpid();
     pid_t pid = fork();

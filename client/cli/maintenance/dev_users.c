@@ -11,6 +11,7 @@
 #include "client/cli/core/command.h"
 #include "client/cli/util/text.h"
 #include "proto/member.h"
+#include "proto/message.h"
 
 const char *dev_users_add(struct dev_users *users, const char *text)
 {
@@ -38,8 +39,7 @@ static int call(struct strongroom *client, const char *method, const ProtobufCMe
 {
     struct sr_buf packed = {0};
     const struct strongroom_result *result = NULL;
-    protobuf_c_message_pack(request,
-                            sr_buf_extend(&packed, protobuf_c_message_get_packed_size(request)));
+    sr_message_append(&packed, request);
     int status = strongroom_call(client, method, text_of(&packed), NULL, &result) == STRONGROOM_OK
                      ? SR_OK
                      : sr_err_set(err, SR_NETWORK, "%s: %s", method, result->message);

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
 #include "client/cli/util/newfile.h"
@@ -30,9 +31,9 @@
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
+#include "node/datadir/message_file.h"
 
-#define JOIN_BYTES_MAX 8192
-#define PAUSE_MS       200
+#define PAUSE_MS 200
 
 struct rebuild {
     struct sr_remote *remote;
@@ -49,8 +50,7 @@ struct rebuild {
  * running this command, starts the node. */
 static int check_stopped(struct rebuild *rebuild)
 {
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/lock", rebuild->config->data_dir);
+    const char *path = SR_PATH(rebuild->config->data_dir, SR_FILE_LOCK);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     if (fd < 0) {
         return errno == ENOENT ? SR_OK : sr_err_errno(&rebuild->err, SR_IO, errno, "%s", path);
@@ -66,8 +66,7 @@ static int check_stopped(struct rebuild *rebuild)
 /* The file "diverged" records a log conflict with a leader (node/datadir/datadir.h). */
 static int check_not_last_copy(struct rebuild *rebuild)
 {
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/diverged", rebuild->config->data_dir);
+    const char *path = SR_PATH(rebuild->config->data_dir, SR_FILE_DIVERGED);
     if (rebuild->force || access(path, F_OK) != 0) {
         return SR_OK;
     }
@@ -109,11 +108,10 @@ static int move_aside(struct rebuild *rebuild, const Members *members)
     return SR_OK;
 }
 
-static int write_file(struct rebuild *rebuild, const char *name, const char *text, size_t size)
+static int write_file(struct rebuild *rebuild, const char *name, const void *data, size_t size)
 {
-    char path[PATH_MAX + 16];
-    snprintf(path, sizeof(path), "%s/%s", rebuild->destination.path, name);
-    SR_TRY(sr_newfile_write(path, 0600, text, size, &rebuild->err));
+    const char *path = SR_PATH(rebuild->destination.path, name);
+    SR_TRY(sr_newfile_write(path, 0600, data, size, &rebuild->err));
     return sr_destination_chown(&rebuild->destination, path, &rebuild->err);
 }
 
@@ -121,21 +119,23 @@ static int write_file(struct rebuild *rebuild, const char *name, const char *tex
 static int write_token(struct rebuild *rebuild, const Members *members, uint64_t old_id,
                        const char *token)
 {
-    char peers[JOIN_BYTES_MAX];
-    size_t used = 0;
-    for (size_t i = 0; i < members->n_members && used < sizeof(peers); i++) {
-        const Member *member = members->members[i];
-        if (member->id != old_id && member->started) {
-            used +=
-                (size_t)snprintf(peers + used, sizeof(peers) - used, "%s\n", member->peer_address);
-        }
-    }
-    if (used >= sizeof(peers)) {
+    char *peers[SR_MEMBERS_MAX];
+    Strongroom__JoinPeersFile file = STRONGROOM__JOIN_PEERS_FILE__INIT;
+    file.peers = peers;
+    if (members->n_members > SR_MEMBERS_MAX) {
         return sr_err_set(&rebuild->err, SR_LIMIT, "too many members");
     }
+    for (size_t i = 0; i < members->n_members; i++) {
+        const Member *member = members->members[i];
+        if (member->id != old_id && member->started) {
+            peers[file.n_peers++] = member->peer_address;
+        }
+    }
+    SR_AUTO(sr_buf_close) struct sr_buf content = {0};
+    sr_message_file_pack(&file.base, &content);
     SR_TRY(sr_destination_create(&rebuild->destination, &rebuild->err));
-    SR_TRY(write_file(rebuild, "join-token", token, strlen(token)));
-    return write_file(rebuild, "join-peers", peers, used);
+    SR_TRY(write_file(rebuild, SR_FILE_JOIN_TOKEN, token, strlen(token)));
+    return write_file(rebuild, SR_FILE_JOIN_PEERS, content.data, content.size);
 }
 
 /* ---- The cluster ---- */

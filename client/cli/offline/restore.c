@@ -17,6 +17,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
+#include "base/hex.h"
 #include "base/rfc3339.h"
 #include "base/tree.h"
 #include "client/cli/backup/restore_print.h"
@@ -166,11 +168,6 @@ static int make_directory(const char *path, struct sr_err *err)
     return SR_OK;
 }
 
-static void lock_path(const struct restore *restore, char ret_path[PATH_MAX + 8])
-{
-    snprintf(ret_path, PATH_MAX + 8, "%s/lock", restore->destination.work);
-}
-
 /* Creates the work directory, and locks it against a concurrent restore. */
 static int lock_work_dir(struct restore *restore)
 {
@@ -180,8 +177,7 @@ static int lock_work_dir(struct restore *restore)
     if (restore->fetch_dir != NULL) {
         SR_TRY(make_directory(restore->fetch_dir, err));
     }
-    char path[PATH_MAX + 8];
-    lock_path(restore, path);
+    const char *path = SR_PATH(restore->destination.work, "lock");
     restore->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (restore->lock_fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", path);
@@ -198,8 +194,7 @@ static int lock_work_dir(struct restore *restore)
 /* Removes the lock, and the directory if it is empty. Downloads are kept for the next attempt. */
 static void unlock_work_dir(const struct restore *restore)
 {
-    char path[PATH_MAX + 8];
-    lock_path(restore, path);
+    const char *path = SR_PATH(restore->destination.work, "lock");
     (void)unlink(path);
     (void)rmdir(restore->destination.work);
 }
@@ -248,9 +243,9 @@ static void print_created(const struct restore *restore, const struct sr_restore
                                                        : sr_plan_time(sr_plan_base(restore->plan)),
                                   when));
     output_result(NULL, "  state hash   ");
-    for (size_t i = 0;
-         created->result.state_hash_is_verified && i < sizeof(created->result.keyed_state); i++) {
-        output_result(NULL, "%02x", created->result.keyed_state[i]);
+    if (created->result.state_hash_is_verified) {
+        char hash[2 * sizeof(created->result.keyed_state) + 1];
+        output_result(NULL, "%s", sr_hex(created->result.keyed_state, sizeof(hash) / 2, hash));
     }
     output_result(NULL, "%s\n",
                   created->result.state_hash_is_verified

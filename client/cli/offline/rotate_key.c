@@ -20,12 +20,14 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/secret.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/progress.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/lock.h"
 #include "node/datadir/rewrap_request.h"
+#include "proto/file_names.h"
 #include "storage/encryption/aead.h"
 
 #define DEFAULT_CONFIG    "/etc/strongroom/strongroom.yaml"
@@ -85,15 +87,12 @@ static int write_like(const char *path, const struct stat *like, const char *tex
 /* Atomically and durably replaces the file with the current keys. */
 static int store_keys(struct rotation *rotation)
 {
-    static const char digits[] = "0123456789abcdef";
     size_t size = rotation->keys->count * LINE_BYTES;
     char *text = sr_secret_alloc(size);
     char *at = text;
     for (size_t k = 0; k < rotation->keys->count; k++) {
-        for (size_t i = 0; i < SR_KEY_BYTES; i++) {
-            *at++ = digits[rotation->keys->keys[k][i] >> 4];
-            *at++ = digits[rotation->keys->keys[k][i] & 15];
-        }
+        sr_hex(rotation->keys->keys[k], SR_KEY_BYTES, at);
+        at += LINE_BYTES - 1;
         *at++ = '\n';
     }
     char temporary[PATH_MAX + 16];
@@ -121,8 +120,7 @@ static int find_wrapping_key(struct rotation *rotation, size_t *ret_position)
     uint64_t member_id = 0;
     struct sr_keyring *keyring = NULL;
     struct sr_keyring_metadata metadata;
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/keyring", dir);
+    const char *path = SR_PATH(dir, SR_FILE_KEYRING);
     int status = sr_datadir_identity(dir, &cluster_id, &member_id, &rotation->err);
     if (status == SR_OK) {
         status = sr_keyring_unlock(path, rotation->keys, cluster_id, member_id, &keyring,

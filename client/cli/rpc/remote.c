@@ -346,12 +346,6 @@ static ProtobufCMessage *unpack_response(struct sr_remote *remote,
     return message;
 }
 
-static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
-{
-    size_t size = protobuf_c_message_get_packed_size(request);
-    protobuf_c_message_pack(request, sr_buf_extend(out, size));
-}
-
 /* Returns whether the call had no effect and will soon succeed: a new cluster has not initialized
  * its state yet, or another member is still being removed. */
 static bool is_transient(const struct strongroom_result *result)
@@ -466,7 +460,7 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
 {
     struct call call = {.remote = remote, .use = use, .descriptor = response_descriptor};
     snprintf(call.path, sizeof(call.path), "%s%s", *method == '/' ? "" : SERVICE, method);
-    pack_request(&call.packed, request);
+    sr_message_append(&call.packed, request);
     uint64_t deadline_ms = sr_clock_monotonic_ms() + remote->timeout_ms;
     ProtobufCMessage *message = try_endpoints(&call, err);
     if (call.needs_voter && redirect_to_voters(remote)) {

@@ -16,20 +16,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#define CHUNK_BYTES 65536
-
-int input_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
-{
-    while (out->size <= bytes_max) {
-        sr_buf_reserve(out, CHUNK_BYTES);
-        ssize_t size = read(fd, out->data + out->size, CHUNK_BYTES);
-        if (size <= 0) {
-            return size == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read");
-        }
-        out->size += (size_t)size;
-    }
-    return sr_err_set(err, SR_LIMIT, "more than %zu bytes", bytes_max);
-}
+#include "base/file.h"
 
 int input_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
 {
@@ -37,17 +24,15 @@ int input_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr
         if (isatty(STDIN_FILENO)) {
             fputs("reading from the terminal; finish with Ctrl-D\n", stderr);
         }
-        return input_read_fd(STDIN_FILENO, bytes_max, out, err) == SR_OK
+        return sr_file_read_fd(STDIN_FILENO, bytes_max, out, err) == SR_OK
                    ? SR_OK
                    : sr_err_prefix(err, "standard input");
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", path);
+    int status = sr_file_read(path, bytes_max, out, err);
+    if (status == SR_NOT_FOUND) { /* for a command, that status means a missing key */
+        status = err->status = SR_IO;
     }
-    int status = input_read_fd(fd, bytes_max, out, err);
-    close(fd);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+    return status;
 }
 
 static int reject_length(struct sr_err *err)

@@ -10,9 +10,8 @@
 
 #define INPUT_PASSWORD_BYTES 1024 /* including the NUL */
 
-/* Appends the contents of @fd to @out. SR_IO. SR_LIMIT: more than @bytes_max. */
-int input_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *err);
-/* The same for the file @path. NULL and "-" are standard input. */
+/* Appends the content of @path to @out. NULL and "-" are standard input. SR_IO. SR_LIMIT: more than
+ * @bytes_max. */
 int input_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr_err *err);
 /* Reads a password from the first line of the file @path, or else the environment @variable, or
  * else the terminal after @prompt. The first two may be NULL. SR_IO, SR_INVALID. */

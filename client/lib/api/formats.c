@@ -8,6 +8,8 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 
+#include "base/hex.h"
+
 #define MAGIC           "SRBLOB1\n"
 #define CHUNK_BYTES_MAX ((uint32_t)4 << 20)
 
@@ -51,9 +53,7 @@ static struct strongroom_bytes key_with_id(struct sr_arena *arena, struct strong
 {
     char tail[64];
     char *at = stpcpy(tail, infix);
-    for (size_t i = 0; i < SR_RESERVED_ID_DIGITS / 2; i++) {
-        at += snprintf(at, 3, "%02x", id[i]);
-    }
+    at += strlen(sr_hex(id, SR_RESERVED_ID_DIGITS / 2, at));
     *at++ = '/';
     return key_join(arena, name, (struct strongroom_bytes){tail, (size_t)(at - tail)});
 }

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
+#include "proto/command.h"
 #include "proto/history.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
@@ -96,8 +97,6 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
 {
     struct sr_audit_description *description = &api_audit(api)->description;
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
-    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     sr_audit_detail(description, "node", "%016llx", (unsigned long long)api->env->member_id);
     sr_buf_append_u8(&description->operation, 0);
     event.operation = (char *)description->operation.data;
@@ -105,10 +104,8 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     event.outcome = sr_unconst(outcome);
     event.detail = (ProtobufCBinaryData){description->detail.size, description->detail.data};
     event.keys = (ProtobufCBinaryData){description->keys.size, description->keys.data};
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
-    change.event = &event;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    command.audit = &change;
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(EVENT, event, &event);
+    Strongroom__Command command = SR_COMMAND(AUDIT, audit, &change);
     command.actor = sr_unconst(call->actor);
     api_audit_fill_client(call, &command);
     return api_propose_internal(api, &command, pending);

@@ -16,15 +16,14 @@
 #include "node/api/auth/passwords.h"
 #include "node/api/core/request_id.h"
 #include "proto/auth.pb-c.h"
+#include "proto/command.h"
 #include "proto/strongroom.pb-c.h"
 
 /* ---- Changes ---- */
 
 static void auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change)
 {
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
-    command.auth = change;
+    Strongroom__Command command = SR_COMMAND(AUTH, auth, change);
     api_propose(api, call, &command);
 }
 
@@ -51,9 +50,7 @@ static void handle_user_unlock(struct sr_api *api, struct sr_call *call, Protobu
         sr_call_fail_api(call, SR_API_USER_NOT_FOUND);
         return;
     }
-    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK;
-    change.unlock = request->name;
+    Strongroom__AuthChange change = SR_AUTH_CHANGE(UNLOCK, unlock, request->name);
     auth_propose(api, call, &change);
 }
 

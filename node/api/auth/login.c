@@ -28,6 +28,7 @@
 #include "node/api/auth/passwords.h"
 #include "node/api/core/request_id.h"
 #include "node/cluster/join_token.h"
+#include "proto/command.h"
 #include "storage/encryption/aead.h"
 
 #define KEY_BYTES 32
@@ -204,18 +205,14 @@ static void start_session(struct sr_api *api, struct sr_call *call, char *user, 
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     uint64_t number = ++api_auth(api)->logins->last_number;
     Strongroom__Login login = STRONGROOM__LOGIN__INIT;
-    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     hash_token(api, number, hash);
     login.user = user;
     login.password_revision = since;
     uint64_t wall_ms = sr_clock_wall_ms();
     login.clock_lead_ms = wall_ms - sr_checked_clock(wall_ms).earliest_ms;
     login.token_sha256 = (ProtobufCBinaryData){sizeof(hash), hash};
-    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
-    change.login = &login;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
-    command.auth = &change;
+    Strongroom__AuthChange change = SR_AUTH_CHANGE(LOGIN, login, &login);
+    Strongroom__Command command = SR_COMMAND(AUTH, auth, &change);
     static const struct api_pending_ops ops = {
         .source = API_FROM_APPLY, .handles_errors = true, .resume = on_session};
     struct api_pending *pending = api_propose_with(api, call, &command, &ops);
@@ -252,9 +249,7 @@ void api_password_submit(struct sr_api *api, struct sr_call *call, const char *u
 static bool flush_failure(struct sr_api *api)
 {
     char *user = api_auth(api)->logins->uncounted;
-    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
-    change.failed_login = user;
+    Strongroom__AuthChange change = SR_AUTH_CHANGE(FAILED_LOGIN, failed_login, user);
     if (user[0] != 0 && api_propose_auth_async(api, &change)) {
         user[0] = 0;
     }

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
+#include "proto/command.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* The longest interval between reports of token use. */
@@ -13,9 +14,7 @@
 
 bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
 {
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
-    command.auth = change;
+    Strongroom__Command command = SR_COMMAND(AUTH, auth, change);
     return api_propose_internal(api, &command, NULL) == SR_API_NONE;
 }
 
@@ -45,9 +44,7 @@ static void report_uses(struct sr_api *api)
         }
     }
     if (all.n_use > 0) {
-        Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USES;
-        change.uses = &all;
+        Strongroom__AuthChange change = SR_AUTH_CHANGE(USES, uses, &all);
         (void)api_propose_auth_async(api, &change);
     }
     sr_free(uses);

@@ -12,6 +12,7 @@
 #include "node/backup/scheduler.h"
 #include "node/status/backups.h"
 #include "proto/backup_service.pb-c.h"
+#include "proto/command.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -121,12 +122,8 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     }
     Strongroom__BackupRemoveTarget removal = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
     removal.target = request->target;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET;
-    change.remove_target = &removal;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
-    command.backup = &change;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(REMOVE_TARGET, remove_target, &removal);
+    Strongroom__Command command = SR_COMMAND(BACKUP, backup, &change);
     sr_log(SR_LOG_INFO, "audit", "backup target removal requested", "actor=\"%s\" target=%s",
            call->actor, request->target);
     api_propose(api, call, &command);
@@ -150,12 +147,8 @@ static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, Protob
     adopt.retire = request->retire;
     adopt.forced = request->force;
     adopt.take_over = request->take_over;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
-    change.adopt = &adopt;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
-    command.backup = &change;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(ADOPT, adopt, &adopt);
+    Strongroom__Command command = SR_COMMAND(BACKUP, backup, &change);
     sr_log(SR_LOG_INFO, "audit", "adoption of related clusters requested",
            "actor=\"%s\" retire=%d forced=%d take_over=%d", call->actor, request->retire != 0,
            request->force != 0, request->take_over != 0);

@@ -20,6 +20,7 @@
 #include "node/config/config.h"
 #include "node/peer/peers.h"
 #include "node/status/members.h"
+#include "proto/command.h"
 #include "proto/level.h"
 #include "proto/lineage.h"
 #include "proto/member.h"
@@ -148,7 +149,7 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
                         const Strongroom__Membership *membership)
 {
     Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
-    member.id = api_generate_id();
+    member.id = sr_random_id();
     member.name = request->name;
     member.zone = request->zone;
     member.peer_address = request->peer_address;
@@ -163,9 +164,7 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     sr_token_hash(token, SR_TOKEN_TEXT_BYTES, hash);
     sr_secret_wipe(token, sizeof(token));
     member.token_hash = (ProtobufCBinaryData){.data = hash, .len = sizeof(hash)};
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
-    change.add = &member;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(ADD, add, &member);
     change.forced = request->force;
     if (!is_complete(&member) || (request->learner && request->standby)) {
         sr_call_fail_api(call, SR_API_MEMBER_INVALID);
@@ -302,9 +301,7 @@ static void drain_member(struct sr_api *api, struct sr_call *call,
         start_drain(api, call, forced);
         return;
     }
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
-    change.restarting = self;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(RESTARTING, restarting, self);
     api_change(api, call, membership, &change,
                &(struct api_change){.finish = on_lock_acquired, .member = self});
 }

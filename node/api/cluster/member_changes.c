@@ -17,6 +17,7 @@
 #include "node/cluster/member_health.h"
 #include "node/cluster/probe.h"
 #include "node/cluster/restart_lock.h"
+#include "proto/command.h"
 #include "proto/member.h"
 
 #define TRIES_MAX 5
@@ -200,9 +201,7 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
 {
     sr_check(params->finish != NULL && params->saved_result == NULL);
     change->expected_epoch = membership->epoch;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = change;
+    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, change);
     static const struct api_pending_ops ops = {
         .source = API_FROM_APPLY, .handles_errors = true, .resume = on_applied};
     struct api_pending *pending = api_propose_with(api, call, &command, &ops);
@@ -289,9 +288,7 @@ void api_remove_member(struct sr_api *api, struct sr_call *call,
                        const Strongroom__Membership *membership, uint64_t id, bool forced,
                        api_change_finish *finish)
 {
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
-    change.remove = id;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(REMOVE, remove, id);
     change.forced = forced;
     if (sr_cluster_member(membership, id) == NULL) {
         api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
@@ -310,9 +307,7 @@ void api_update_member(struct sr_api *api, struct sr_call *call,
     Strongroom__MemberAddress to = STRONGROOM__MEMBER_ADDRESS__INIT;
     to.id = id;
     to.peer_address = sr_unconst(address);
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE;
-    change.update = &to;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(UPDATE, update, &to);
     change.forced = forced;
     if (check_address(api, call, membership, id, address, forced)) {
         api_change(api, call, membership, &change,
@@ -325,9 +320,7 @@ void api_promote_member(struct sr_api *api, struct sr_call *call,
                         api_change_finish *finish)
 {
     enum sr_api_error error = check_promotion(api, membership, id);
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE;
-    change.promote = id;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTE, promote, id);
     change.forced = forced;
     if (error != SR_API_NONE) {
         api_reject_after_catch_up(api, call, error);

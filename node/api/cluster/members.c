@@ -8,7 +8,9 @@
 #include "base/check.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/member_health.h"
+#include "proto/command.h"
 #include "proto/member.h"
+#include "storage/encryption/aead.h"
 
 /* As in etcd, the responses of this service have revision 0 in their header. */
 static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t member,
@@ -38,12 +40,10 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
         return;
     }
     Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
-    member.id = api_generate_id();
+    member.id = sr_random_id();
     member.peer_address = sr_unconst(address);
     member.voter = !request->islearner;
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
-    change.add = &member;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(ADD, add, &member);
     api_change(api, call, membership, &change,
                &(struct api_change){.finish = reply_change, .member = member.id});
 }

@@ -15,6 +15,7 @@
 #include "node/cluster/consistency_compare.h"
 #include "node/cluster/member_health.h"
 #include "node/cluster/restart_lock.h"
+#include "proto/command.h"
 #include "proto/member.h"
 #include "proto/strongroom.pb-c.h"
 #include "storage/state/cluster/cluster.h"
@@ -127,12 +128,8 @@ static bool start_check(struct sr_api *api, struct sr_call *call,
         return false;
     }
     Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
-    change.check = &check;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = &change;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(CHECK, check, &check);
+    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
     struct api_pending *pending = api_propose_with(api, call, &command, &ops);
     if (pending != NULL) {
         *API_PENDING_STATE(pending, struct candidates) = candidates;
@@ -233,9 +230,8 @@ void api_switchover(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL && validate(api, call, membership, request) &&
         !start_check(api, call, membership, request)) {
-        Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER;
-        change.switchover = request->region;
+        Strongroom__ClusterChange change =
+            SR_CLUSTER_CHANGE(SWITCHOVER, switchover, request->region);
         change.forced = request->force;
         api_change(api, call, membership, &change, &(struct api_change){.finish = reply});
     }

@@ -218,8 +218,6 @@ void api_propose(struct sr_api *api, struct sr_call *call, Strongroom__Command *
 /* Proposes a command of this node, without the hooks. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
                                        struct api_pending *pending);
-/* Returns a random ID other than 0. */
-uint64_t api_generate_id(void);
 
 /* ---- Streams (streams.c) ---- */
 

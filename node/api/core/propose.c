@@ -46,15 +46,6 @@ static bool is_overloaded(const struct sr_api *api)
            oldest->call->started_ns + (uint64_t)API_OVERLOAD_WAIT_MS * 1000000;
 }
 
-uint64_t api_generate_id(void)
-{
-    uint64_t id = 0;
-    while (id == 0) {
-        sr_random_bytes(&id, sizeof(id));
-    }
-    return id;
-}
-
 static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command,
                                 struct api_pending *pending)
 {

@@ -5,6 +5,7 @@
 #include "node/api/core/request_id.h"
 
 #include "base/siphash.h"
+#include "proto/message.h"
 #include "storage/encryption/aead.h"
 
 enum purpose { STORED_ID = 'I', DIGEST = 'D', TAGGED_DIGEST = 'T', SALT = 'S' };
@@ -73,8 +74,7 @@ static uint64_t digest_of(const struct sr_call *call, const Strongroom__Command 
     uint64_t method = sr_siphash(call->request_id, sr_bytes_of(call->path));
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH) {
         /* The message may contain a password. The command has its slow hash instead. */
-        size_t size = strongroom__auth_change__get_packed_size(command->auth);
-        strongroom__auth_change__pack(command->auth, sr_buf_extend(&buf, size));
+        sr_message_append(&buf, &command->auth->base);
         return derive(call, DIGEST, method, hash_buffer(call, &buf));
     }
     return derive(call, DIGEST, method, sr_siphash(call->request_id, call->message));

@@ -5,6 +5,7 @@
  */
 #include "base/check.h"
 #include "node/api/core/internal.h"
+#include "proto/message.h"
 
 #define FIELD_CLUSTER_ID 0x08
 #define FIELD_MEMBER_ID  0x10
@@ -106,8 +107,7 @@ void api_pack(struct sr_api *api, struct sr_buf *buf, int64_t revision,
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
     api_header_append(api, buf, revision, info.term);
-    size_t size = protobuf_c_message_get_packed_size(response);
-    protobuf_c_message_pack(response, sr_buf_extend(buf, size));
+    sr_message_append(buf, response);
 }
 
 void api_reply(struct sr_api *api, struct sr_call *call, int64_t revision,

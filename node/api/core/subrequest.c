@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/secret.h"
 #include "node/api/core/internal.h"
+#include "proto/message.h"
 
 /* Limits the stream messages that wait for a step. A step consumes all, so this is rarely
  * reached. */
@@ -197,8 +198,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
     sr_buf_clear(&subrequest->request);
     sr_buf_clear(&subrequest->response);
     sr_buf_trim(&subrequest->response);
-    size_t size = protobuf_c_message_get_packed_size(request);
-    protobuf_c_message_pack(request, sr_buf_extend(&subrequest->request, size));
+    sr_message_append(&subrequest->request, request);
     subrequest->step = step;
     subrequest->in_flight = true;
     subrequest->call = (struct sr_call){

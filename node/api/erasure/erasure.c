@@ -15,6 +15,8 @@
 #include "node/api/auth/auth.h"
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
+#include "proto/command.h"
+#include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/erasure/subject_value.h"
@@ -89,9 +91,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     change.change_case = kind;
     change.erase = &erase; /* or cancel, or confirm: they share a union */
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
-    command.erasure = &change;
+    Strongroom__Command command = SR_COMMAND(ERASURE, erasure, &change);
     api_propose(api, call, &command);
     sr_secret_wipe(random, sizeof(random));
 }
@@ -123,12 +123,8 @@ static void handle_record_wipe(struct sr_api *api, struct sr_call *call, Protobu
     wiped.id = request->id;
     wiped.name = copy != NULL ? copy->name : wiped.name;
     wiped.reason = request->reason;
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED;
-    change.wiped = &wiped;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
-    command.erasure = &change;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(WIPED, wiped, &wiped);
+    Strongroom__Command command = SR_COMMAND(ERASURE, erasure, &change);
     api_propose(api, call, &command);
 }
 
@@ -217,7 +213,7 @@ static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes su
 
 static bool is_same(ProtobufCBinaryData a, struct sr_bytes b)
 {
-    return sr_bytes_equal((struct sr_bytes){a.data, a.len}, b);
+    return sr_bytes_equal(sr_bytes_from(a), b);
 }
 
 static void query(struct sr_store *store, const Strongroom__ErasureState *state,

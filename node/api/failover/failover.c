@@ -211,8 +211,7 @@ static void start_step(struct sr_api *api, struct sr_call *call, enum sr_failove
     struct step_worker *task = sr_zalloc(sizeof(*task));
     task->env = api->env;
     task->method = method;
-    (void)protobuf_c_message_pack(
-        request, sr_buf_extend(&task->request, protobuf_c_message_get_packed_size(request)));
+    sr_message_append(&task->request, request);
     sr_buf_append(&task->client, call->client.data, call->client.size);
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
     begin_status(api, &task->header, task->owner, &task->own);

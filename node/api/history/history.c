@@ -8,6 +8,7 @@
 
 #include "base/rfc3339.h"
 #include "node/api/auth/auth.h"
+#include "proto/message.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
@@ -106,8 +107,7 @@ static struct list_read *list_read_of(struct api_pending *pending)
 static bool is_inside_hidden(const struct sr_view *view,
                              const Strongroom__V1__HistoryRequest *request)
 {
-    const struct sr_hidden_subject *hidden =
-        sr_view_hides(view, (struct sr_bytes){request->key.data, request->key.len});
+    const struct sr_hidden_subject *hidden = sr_view_hides(view, sr_bytes_from(request->key));
     if (hidden == NULL || request->range_end.len < hidden->prefix.size) {
         return false;
     }

@@ -9,6 +9,7 @@
 
 #include "node/api/auth/auth.h"
 #include "node/config/config.h"
+#include "proto/command.h"
 #include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/state/kv/command_values.h"
@@ -24,9 +25,7 @@ static void handle_put(struct sr_api *api, struct sr_call *call, ProtobufCMessag
         sr_call_fail_api(call, error);
         return;
     }
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_PUT;
-    command.put = request;
+    Strongroom__Command command = SR_COMMAND(PUT, put, request);
     api_propose(api, call, &command);
 }
 
@@ -38,9 +37,7 @@ static void handle_delete_range(struct sr_api *api, struct sr_call *call, Protob
         sr_call_fail_api(call, error);
         return;
     }
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_DELETE_RANGE;
-    command.delete_range = request;
+    Strongroom__Command command = SR_COMMAND(DELETE_RANGE, delete_range, request);
     api_propose(api, call, &command);
 }
 
@@ -52,18 +49,14 @@ static void handle_compact(struct sr_api *api, struct sr_call *call, ProtobufCMe
         sr_call_fail_api(call, error);
         return;
     }
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_COMPACTION;
-    command.compaction = request;
+    Strongroom__Command command = SR_COMMAND(COMPACTION, compaction, request);
     api_propose(api, call, &command);
 }
 
 static void propose_txn(struct sr_api *api, struct sr_call *call,
                         const Etcdserverpb__TxnRequest *request)
 {
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
-    command.txn = sr_unconst(request);
+    Strongroom__Command command = SR_COMMAND(TXN, txn, sr_unconst(request));
     api_propose(api, call, &command);
 }
 

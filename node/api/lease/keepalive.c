@@ -10,6 +10,7 @@
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/api/lease/lease.h"
+#include "proto/message.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/lease/renewal.h"
 
@@ -188,8 +189,7 @@ static bool send_response(struct sr_api *api, struct renewals *renewals, int64_t
     }
     struct sr_buf *buf = api_reply_buffer(api);
     api_header_append(api, buf, sr_store_revision(store), term);
-    size_t size = etcdserverpb__lease_keep_alive_response__get_packed_size(&response);
-    etcdserverpb__lease_keep_alive_response__pack(&response, sr_buf_extend(buf, size));
+    sr_message_append(buf, &response.base);
     return sr_call_send(renewals->stream.call, buf);
 }
 

@@ -7,14 +7,14 @@
 
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
+#include "proto/command.h"
+#include "storage/encryption/aead.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/lease/lease_read.h"
 
 static void propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
 {
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
-    command.lease = change;
+    Strongroom__Command command = SR_COMMAND(LEASE, lease, change);
     api_propose(api, call, &command);
 }
 
@@ -27,7 +27,7 @@ static void handle_lease_grant(struct sr_api *api, struct sr_call *call, Protobu
         return;
     }
     while (request->id == 0) {
-        request->id = (int64_t)(api_generate_id() & INT64_MAX);
+        request->id = (int64_t)(sr_random_id() & INT64_MAX);
     }
     propose_lease(api, call,
                   &(Strongroom__LeaseChange){

@@ -7,6 +7,7 @@
 #include "node/api/core/worker.h"
 #include "node/api/maintenance/maintenance.h"
 #include "proto/gateway.h"
+#include "proto/message.h"
 #include "storage/etcd/export.h"
 
 /* The same as in etcd. */
@@ -89,8 +90,7 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
     response.version = sr_unconst(SR_ETCD_VERSION);
     response.remaining_bytes = export->remaining - size;
     response.blob = (ProtobufCBinaryData){size, export->ready.data};
-    size_t packed = etcdserverpb__snapshot_response__get_packed_size(&response);
-    (void)etcdserverpb__snapshot_response__pack(&response, sr_buf_extend(out, packed));
+    sr_message_append(out, &response.base);
     pthread_mutex_unlock(&export->mutex);
     return size;
 }

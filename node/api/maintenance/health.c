@@ -6,6 +6,7 @@
 #include "node/api/auth/auth.h"
 #include "node/api/maintenance/maintenance.h"
 #include "proto/health.pb-c.h"
+#include "proto/message.h"
 
 typedef Grpc__Health__V1__HealthCheckResponse__ServingStatus serving_status;
 #define SERVING         GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
@@ -22,8 +23,7 @@ static struct sr_buf *pack_status(struct sr_api *api, serving_status status)
     Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
     response.status = status;
     struct sr_buf *reply = api_reply_buffer(api);
-    size_t size = protobuf_c_message_get_packed_size(&response.base);
-    protobuf_c_message_pack(&response.base, sr_buf_extend(reply, size));
+    sr_message_append(reply, &response.base);
     return reply;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/secret.h"
 #include "node/config/config.h"
+#include "proto/command.h"
 #include "storage/encryption/aead.h"
 
 static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
@@ -34,12 +35,10 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
 
 static void propose(struct sr_api *api, struct sr_call *call, Strongroom__V1__PolicyChange change)
 {
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     uint8_t random[SR_POLICY_RANDOM_BYTES];
     sr_random_bytes(random, sizeof(random));
     change.random = (ProtobufCBinaryData){sizeof(random), random};
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
-    command.policy = &change;
+    Strongroom__Command command = SR_COMMAND(POLICY, policy, &change);
     api_propose(api, call, &command);
     sr_secret_wipe(random, sizeof(random));
 }
@@ -47,11 +46,10 @@ static void propose(struct sr_api *api, struct sr_call *call, Strongroom__V1__Po
 /* Validates the settings here too, because apply cannot name the invalid one. */
 static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
     struct sr_policy policy;
     struct sr_err err = {0};
-    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_APPLY;
-    change.apply = (Strongroom__V1__PolicyApplyRequest *)message;
+    Strongroom__V1__PolicyChange change =
+        SR_POLICY_CHANGE(APPLY, apply, (Strongroom__V1__PolicyApplyRequest *)message);
     int status = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err);
     sr_policy_close(&policy);
     if (status == SR_OK) {

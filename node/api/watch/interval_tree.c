@@ -6,15 +6,10 @@
 
 #include "base/check.h"
 
-static bool is_open_ended(const struct sr_interval *interval)
-{
-    return interval->end.size == 1 && interval->end.data[0] == 0;
-}
-
 static int compare_ends(const struct sr_interval *a, const struct sr_interval *b)
 {
-    if (is_open_ended(a) || is_open_ended(b)) {
-        return (int)is_open_ended(a) - (int)is_open_ended(b);
+    if (sr_interval_is_open_ended(a) || sr_interval_is_open_ended(b)) {
+        return (int)sr_interval_is_open_ended(a) - (int)sr_interval_is_open_ended(b);
     }
     return sr_bytes_compare(a->end, b->end);
 }
@@ -27,7 +22,7 @@ static int compare_intervals(const struct sr_interval *a, const struct sr_interv
 
 static bool ends_by(const struct sr_interval *interval, struct sr_bytes key)
 {
-    return !is_open_ended(interval) && sr_bytes_compare(interval->end, key) <= 0;
+    return !sr_interval_is_open_ended(interval) && sr_bytes_compare(interval->end, key) <= 0;
 }
 
 /* Call it after the children of @node have changed. */

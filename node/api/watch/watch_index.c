@@ -31,11 +31,6 @@ struct sr_interval watch_set_interval(struct watch_set *set)
         .begin = {sr_container(set, struct key_set, set)->key, set->key_size}};
 }
 
-static bool is_single(const struct sr_interval *interval)
-{
-    return interval->end.size == 0;
-}
-
 void watch_index_init(struct watch_index *index)
 {
     *index = (struct watch_index){0};
@@ -63,7 +58,7 @@ static struct watch_set *find_key(const struct watch_index *index, struct sr_byt
 static struct watch_set *find_set(const struct watch_index *index,
                                   const struct sr_interval *interval)
 {
-    if (is_single(interval)) {
+    if (sr_interval_is_single(interval)) {
         return find_key(index, interval->begin);
     }
     struct interval_node *node = interval_tree_find(index->ranges, interval);
@@ -98,8 +93,8 @@ struct watch_set *watch_index_get(struct watch_index *index, const struct sr_int
 {
     struct watch_set *set = find_set(index, interval);
     if (set == NULL) {
-        set = is_single(interval) ? add_key(index, interval->begin)
-                                  : add_range(index, interval->begin, interval->end);
+        set = sr_interval_is_single(interval) ? add_key(index, interval->begin)
+                                              : add_range(index, interval->begin, interval->end);
         sr_list_init(&set->live);
     }
     set->references++;

@@ -3,6 +3,7 @@
  * Implements the state transitions of watchers (watch_internal.h), and sends their messages.
  */
 #include "node/api/watch/watch_internal.h"
+#include "proto/message.h"
 
 static struct sr_watch_metrics *metrics_of(const struct api_watches *watches)
 {
@@ -243,8 +244,7 @@ bool watch_send(struct api_watches *watches, struct watch_stream *stream, int64_
 {
     struct sr_buf *message = api_reply_buffer(watches->api);
     api_header_append(watches->api, message, revision, watches->term);
-    size_t size = protobuf_c_message_get_packed_size(&response->base);
-    protobuf_c_message_pack(&response->base, sr_buf_extend(message, size));
+    sr_message_append(message, &response->base);
     bool accepted = send_or_block(watches, stream, message);
     stream->has_canceled |= accepted && response->canceled;
     return accepted;

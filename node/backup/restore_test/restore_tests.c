@@ -16,10 +16,12 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "base/tree.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
+#include "proto/file_names.h"
 #include "storage/backup/owner.h"
 #include "storage/encryption/archive_key.h"
 
@@ -221,10 +223,7 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
 static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
 {
     const struct sr_restore_tests_options *options = &tests->options;
-    if (snprintf(tests->path, sizeof(tests->path), "%s/restore-test", options->data_dir) >=
-        (int)sizeof(tests->path)) {
-        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
-    }
+    sr_path_join(tests->path, options->data_dir, SR_DIR_RESTORE_TEST);
     int status = options->is_successor ? SR_OK : sr_tree_remove(tests->path, err);
     if (status == SR_OK) {
         status = read_keys(tests, err);

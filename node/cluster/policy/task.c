@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/secret.h"
+#include "proto/command.h"
 #include "storage/encryption/aead.h"
 #include "storage/policy/diff.h"
 #include "storage/state/cluster/cluster.h"
@@ -27,18 +28,17 @@ static enum sr_api_error propose(struct sr_proposer *proposer, const char *node_
     uint8_t random[SR_POLICY_RANDOM_BYTES];
     sr_random_bytes(random, sizeof(random));
     change.random = (ProtobufCBinaryData){sizeof(random), random};
-    enum sr_api_error error = sr_proposer_policy(proposer, &change, node_name, CHANGE_TIMEOUT_MS);
+    enum sr_api_error error = sr_proposer_propose(proposer, SR_COMMAND(POLICY, policy, &change),
+                                                  node_name, CHANGE_TIMEOUT_MS);
     sr_secret_wipe(random, sizeof(random));
     return error;
 }
 
 static void init(const struct sr_controller_loop_options *node)
 {
-    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
     struct sr_policy_settings settings;
     sr_policy_settings_open(&settings, &node->config->policy);
-    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT;
-    change.init = &settings.request;
+    Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(INIT, init, &settings.request);
     (void)propose(node->proposer, node->config->name, change);
     sr_policy_settings_close(&settings);
 }
@@ -81,9 +81,7 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
     task->counted_ms =
         is_first ? 0 : task->counted_ms + (round_ms < ROUND_MS_MAX ? round_ms : ROUND_MS_MAX);
     if (is_first || task->counted_ms >= ELAPSE_INTERVAL_MS || task->counted_ms >= left_ms) {
-        Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
-        change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE;
-        change.elapse = task->counted_ms;
+        Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(ELAPSE, elapse, task->counted_ms);
         task->counting_term =
             propose(node->proposer, node->config->name, change) == SR_API_NONE ? info->term : 0;
         task->counted_ms = 0;
@@ -111,10 +109,8 @@ void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *nod
                                    uint64_t *ids, size_t count)
 {
     Strongroom__V1__Revocations revocations = STRONGROOM__V1__REVOCATIONS__INIT;
-    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
     revocations.ids = ids;
     revocations.n_ids = count;
-    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE;
-    change.revoke = &revocations;
+    Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(REVOKE, revoke, &revocations);
     (void)propose(proposer, node_name, change);
 }

@@ -14,6 +14,7 @@
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 #include "proto/batch.h"
 #include "proto/budgets.h"
 
@@ -66,9 +67,7 @@ static bool forward_one(struct sr_core *core, struct sr_core_peer *leader)
     forward.term = core->observed_term;
     forward.n_lengths = count;
     forward.lengths = core->lengths;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_FORWARD;
-    envelope.forward = &forward;
+    Strongroom__Envelope envelope = SR_ENVELOPE(FORWARD, forward, &forward);
     if (!sr_core_send(core, leader, &envelope, core->chunks, count)) {
         sr_core_list_prepend(&batches->own, &batch->proposals);
         sr_free(batch);
@@ -154,9 +153,7 @@ void sr_core_forward_reply(struct sr_core *core, const struct sr_core_forwarded 
         reply.index = batch->index;
         reply.term = batch->term;
     }
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_FORWARD_REPLY;
-    envelope.forward_reply = &reply;
+    Strongroom__Envelope envelope = SR_ENVELOPE(FORWARD_REPLY, forward_reply, &reply);
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 

@@ -42,14 +42,10 @@ static void expire_lease(struct sr_core *core, const struct sr_lease *lease)
     expiry.id = lease->id;
     expiry.number = lease->number;
     expiry.term = core->observed_term;
-    Strongroom__LeaseChange change = STRONGROOM__LEASE_CHANGE__INIT;
-    change.change_case = STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE;
-    change.expire = &expiry;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    Strongroom__LeaseChange change = SR_LEASE_CHANGE(EXPIRE, expire, &expiry);
+    Strongroom__Command command = SR_COMMAND(LEASE, lease, &change);
     command.sequence = ++core->leases_expired;
     command.wall_ms = core->env.wall_ms(core->env.arg);
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
-    command.lease = &change;
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     sr_check(sr_command_pack(&command, &proposal->command) == SR_API_NONE);
     core->leases_expiring++;

@@ -18,6 +18,7 @@
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 
 /* Stands for an unspecified different term; no real term is this high. */
 #define ANOTHER_TERM UINT64_MAX
@@ -124,11 +125,9 @@ bool sr_core_conflict_detect(struct sr_core *core, struct sr_core_peer *peer,
 void sr_core_conflict_tick(struct sr_core *core)
 {
     Strongroom__TermProbe probe = STRONGROOM__TERM_PROBE__INIT;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     probe.entry = core->conflict.index;
     probe.run_of_term = core->conflict.term;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
-    envelope.term_probe = &probe;
+    Strongroom__Envelope envelope = SR_ENVELOPE(TERM_PROBE, term_probe, &probe);
     for (size_t i = 0; i < core->peer_count && core->conflict.index != 0; i++) {
         if (core->peers[i].reported_term == 0) {
             sr_core_send(core, &core->peers[i], &envelope, NULL, 0);

@@ -8,6 +8,7 @@
  * times and the reported lags, so that a new leader can continue the lag of a member that is down.
  */
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 
 #define PERIOD_MS    1000
 #define PAUSE_MS_MIN 50 /* between two reports */
@@ -91,9 +92,7 @@ static void broadcast(struct sr_core *core)
     message.term = raft_current_term(&core->raft);
     message.n_members = core->progress.count;
     message.members = pointers;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PROGRESS;
-    envelope.progress = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(PROGRESS, progress, &message);
     sr_core_broadcast(core, &envelope);
 }
 

@@ -16,6 +16,7 @@
  * rollback check queries only voters, so one with an intact disk must know of each new voter.
  */
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 
 static bool send_simple(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__Envelope *envelope)
@@ -44,9 +45,7 @@ static bool send_entries(struct sr_core *core, struct sr_core_peer *peer,
     }
     message.n_entries = count;
     message.entries = core->entry_pointers;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES;
-    envelope.append_entries = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(APPEND_ENTRIES, append_entries, &message);
     return sr_core_send(core, peer, &envelope, core->chunks, count);
 }
 
@@ -191,9 +190,8 @@ static void encode_append_result(struct sr_core *core, struct sr_core_peer *peer
     message.features = result->features;
     message.capacity = result->capacity;
     message.impaired = sr_core_is_impaired(core, core->options.self);
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES_RESULT;
-    envelope.append_entries_result = &message;
+    Strongroom__Envelope envelope =
+        SR_ENVELOPE(APPEND_ENTRIES_RESULT, append_entries_result, &message);
     send_simple(core, peer, &envelope);
 }
 
@@ -207,9 +205,7 @@ static void encode_vote(struct sr_core *core, struct sr_core_peer *peer,
     message.last_log_term = vote->last_log_term;
     message.disrupt_leader = vote->disrupt_leader || sr_core_election_is_forced(core);
     message.pre_vote = vote->pre_vote;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE;
-    envelope.request_vote = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(REQUEST_VOTE, request_vote, &message);
     send_simple(core, peer, &envelope);
 }
 
@@ -228,9 +224,7 @@ static void encode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
     message.pre_vote = result->pre_vote;
     message.features = result->features;
     message.capacity = result->capacity;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE_RESULT;
-    envelope.request_vote_result = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(REQUEST_VOTE_RESULT, request_vote_result, &message);
     send_simple(core, peer, &envelope);
 }
 
@@ -241,9 +235,7 @@ static void encode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
     message.term = now->term;
     message.last_log_index = now->last_log_index;
     message.last_log_term = now->last_log_term;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TIMEOUT_NOW;
-    envelope.timeout_now = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(TIMEOUT_NOW, timeout_now, &message);
     send_simple(core, peer, &envelope);
 }
 

@@ -23,6 +23,7 @@
  * reads are therefore restarted when the term or leader changes.
  */
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 
 /* Delay after the presumed leader rejects a request. */
 #define RETRY_MS 20
@@ -92,9 +93,7 @@ static void abort_round(struct sr_core *core)
 static void send_reply(struct sr_core *core, struct sr_core_peer *peer,
                        Strongroom__ReadIndexReply *reply)
 {
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX_REPLY;
-    envelope.read_index_reply = reply;
+    Strongroom__Envelope envelope = SR_ENVELOPE(READ_INDEX_REPLY, read_index_reply, reply);
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 
@@ -144,9 +143,7 @@ static void probe_voters(struct sr_core *core)
     Strongroom__TermProbe message = STRONGROOM__TERM_PROBE__INIT;
     message.round = core->reads.round;
     message.term = core->reads.term;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
-    envelope.term_probe = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(TERM_PROBE, term_probe, &message);
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (!peer->term_confirmed && !peer->skip_probe && sr_core_is_voter(core, peer->id)) {
@@ -298,9 +295,7 @@ static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
     message.n_query = ids[0].size / sizeof(int64_t);
     message.renew = (int64_t *)(void *)ids[1].data;
     message.n_renew = ids[1].size / sizeof(int64_t);
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX;
-    envelope.read_index = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(READ_INDEX, read_index, &message);
     core->reads.sent_ms = core->now_ms;
     return sr_core_send(core, leader, &envelope, NULL, 0);
 }
@@ -394,9 +389,7 @@ void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
     reply.entry = probe->entry;
     reply.entry_term = sr_core_committed_term(core, probe->entry);
     reply.run = sr_term_runs_find(&core->term_runs, probe->run_of_term).run;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE_REPLY;
-    envelope.term_probe_reply = &reply;
+    Strongroom__Envelope envelope = SR_ENVELOPE(TERM_PROBE_REPLY, term_probe_reply, &reply);
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 

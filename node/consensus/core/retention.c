@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 
 #define NOTIFY_INTERVAL_MS 1000
 
@@ -36,9 +37,7 @@ static void send_snapshot_needed(struct sr_core *core, struct sr_core_peer *peer
     Strongroom__SnapshotNeeded message = STRONGROOM__SNAPSHOT_NEEDED__INIT;
     message.term = raft_current_term(&core->raft);
     message.index = peer->retention.needs;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_NEEDED;
-    envelope.snapshot_needed = &message;
+    Strongroom__Envelope envelope = SR_ENVELOPE(SNAPSHOT_NEEDED, snapshot_needed, &message);
     sr_core_send(core, peer, &envelope, NULL, 0);
     peer->retention.notified_ms = core->now_ms;
 }

@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "node/peer/frame.h"
 
 #define REPORT_INTERVAL_MS  1000
 #define WARNING_INTERVAL_MS 5000
@@ -304,7 +305,6 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
 
 static void send_report(struct sr_core *core, struct sr_core_peer *peer)
 {
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     Strongroom__RollbackCheck report = STRONGROOM__ROLLBACK_CHECK__INIT;
     uint64_t voters[SR_CORE_VOTERS_MAX];
     report.run = core->rollback.run;
@@ -320,8 +320,7 @@ static void send_report(struct sr_core *core, struct sr_core_peer *peer)
     report.last_index = core->log_last;
     report.voters = voters;
     report.n_voters = list_voters(core, voters);
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK;
-    envelope.rollback_check = &report;
+    Strongroom__Envelope envelope = SR_ENVELOPE(ROLLBACK_CHECK, rollback_check, &report);
     if (sr_core_send(core, peer, &envelope, NULL, 0)) {
         peer->rollback.report_ms = core->now_ms + REPORT_INTERVAL_MS;
     }

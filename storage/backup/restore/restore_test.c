@@ -18,8 +18,10 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/secret.h"
 #include "base/tree.h"
+#include "proto/file_names.h"
 #include "storage/backup/restore/stage.h"
 #include "storage/encryption/aead.h"
 
@@ -73,13 +75,6 @@ static int make_dir(const char *path, struct sr_err *err)
                : sr_err_errno(err, SR_IO, errno, "create %s", path);
 }
 
-static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
-{
-    return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
-               ? SR_OK
-               : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
-}
-
 /* Creates new keys to encrypt the restored state. They exist only in memory and under @work,
  * wrapped by a key that is wiped immediately. */
 static int make_keyring(struct test_run *test_run, struct sr_err *err)
@@ -101,9 +96,9 @@ static int make_keyring(struct test_run *test_run, struct sr_err *err)
 static int make_workdir(struct test_run *test_run, struct sr_err *err)
 {
     const char *work = test_run->options->work;
-    SR_TRY(join_path(test_run->fetched, work, "fetched", err));
-    SR_TRY(join_path(test_run->state, work, "state", err));
-    SR_TRY(join_path(test_run->keyring_path, work, "keyring", err));
+    sr_path_join(test_run->fetched, work, "fetched");
+    sr_path_join(test_run->state, work, SR_DIR_STATE);
+    sr_path_join(test_run->keyring_path, work, SR_FILE_KEYRING);
     SR_TRY(sr_tree_remove_slowly(work, test_run->options->stop, err));
     SR_TRY(make_dir(work, err));
     SR_TRY(make_dir(test_run->fetched, err));

@@ -30,11 +30,6 @@ struct sr_key_counter {
     } piece;
 };
 
-static struct sr_bytes bytes_of(const struct sr_buf *buf)
-{
-    return (struct sr_bytes){buf->data, buf->size};
-}
-
 /* Compares the ends of two intervals. */
 static bool ends_before(struct sr_bytes a, struct sr_bytes b)
 {
@@ -87,7 +82,7 @@ void sr_key_counter_free(struct sr_key_counter *counter)
 static bool sum_blocks(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
                        int64_t *count)
 {
-    struct sr_interval interval = {bytes_of(&counter->position), counter->end};
+    struct sr_interval interval = {sr_buf_bytes(&counter->position), counter->end};
     const struct sr_hidden_subject *hidden = sr_view_next_hidden(view, interval.begin);
 
     if (hidden != NULL && sr_bytes_compare(hidden->prefix, interval.begin) <= 0) {
@@ -100,13 +95,13 @@ static bool sum_blocks(struct sr_key_counter *counter, struct sr_view *view, str
                             &counter->piece.block_end)) {
         return false;
     }
-    move_to(counter, bytes_of(&counter->piece.block_end));
+    move_to(counter, sr_buf_bytes(&counter->piece.block_end));
     return true;
 }
 
 static void begin_piece(struct sr_key_counter *counter, struct sr_view *view)
 {
-    struct sr_bytes position = bytes_of(&counter->position);
+    struct sr_bytes position = sr_buf_bytes(&counter->position);
 
     counter->piece.work_left = sr_count_index_block(
         view->store->counts, position, &counter->piece.block_end, &counter->piece.begins_block);
@@ -117,7 +112,8 @@ static void begin_piece(struct sr_key_counter *counter, struct sr_view *view)
 
 static void record_piece(const struct sr_key_counter *counter, struct sr_view *view)
 {
-    struct sr_interval piece = {bytes_of(&counter->piece.begin), bytes_of(&counter->position)};
+    struct sr_interval piece = {sr_buf_bytes(&counter->piece.begin),
+                                sr_buf_bytes(&counter->position)};
 
     sr_count_index_record(view->store->counts, &piece, counter->revision, counter->piece.stored);
 }
@@ -146,9 +142,9 @@ static int count_keys(struct sr_key_counter *counter, struct sr_view *view, stru
 static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
                       int64_t *count, struct sr_err *err)
 {
-    struct sr_bytes block_end = bytes_of(&counter->piece.block_end);
+    struct sr_bytes block_end = sr_buf_bytes(&counter->piece.block_end);
     bool ends_block = !ends_before(counter->end, block_end);
-    struct sr_interval interval = {bytes_of(&counter->position),
+    struct sr_interval interval = {sr_buf_bytes(&counter->position),
                                    ends_block ? block_end : counter->end};
     size_t budget = work->left < counter->piece.work_left ? work->left : counter->piece.work_left;
     struct sr_work part = {.left = budget};
@@ -167,7 +163,7 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
         return status;
     }
     bool is_block = counter->piece.work_left == 0;
-    if (status == SR_NOT_FOUND || sr_bytes_equal(bytes_of(&counter->position), interval.end)) {
+    if (status == SR_NOT_FOUND || sr_bytes_equal(sr_buf_bytes(&counter->position), interval.end)) {
         move_to(counter, interval.end);
         is_block |= counter->piece.begins_block && ends_block;
         counter->piece.work_left = 0;

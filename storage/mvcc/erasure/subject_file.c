@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/secret.h"
+#include "proto/file_names.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/store_internal.h"
@@ -43,7 +44,7 @@ static int open_file(const struct sr_store *store, uint64_t number, int flags, i
                      struct sr_err *err)
 {
     char path[PATH_MAX + 32];
-    (void)snprintf(path, sizeof(path), "%s/" NAME ".%" PRIu64, store->dir, number);
+    (void)snprintf(path, sizeof(path), "%s/" SR_FILE_SUBJECTS ".%" PRIu64, store->dir, number);
     *ret = open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
     return *ret >= 0
                ? SR_OK
@@ -146,7 +147,7 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     store->subject_file.started_ns = sr_clock_monotonic_ns();
     int status = read_frames(store, file, fd, err);
     return status == SR_OK ? sr_subject_file_cleanup(store, err)
-                           : sr_err_prefix(err, NAME ".%" PRIu64, file->number);
+                           : sr_err_prefix(err, SR_FILE_SUBJECTS ".%" PRIu64, file->number);
 }
 
 /* ---- Writing ---- */
@@ -220,7 +221,8 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
     }
     uint32_t first = ret->point.rows;
     ret->point = point;
-    SR_TRY_PREFIX(write_rows(store, ret, first, err), err, NAME ".%" PRIu64, ret->number);
+    SR_TRY_PREFIX(write_rows(store, ret, first, err), err, SR_FILE_SUBJECTS ".%" PRIu64,
+                  ret->number);
     sr_put_u32(packed, point.epoch);
     sr_put_u32(packed + 4, point.rows);
     sr_put_u64(packed + 8, ret->number);
@@ -272,10 +274,10 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
     if (dir == NULL) {
         return sr_err_errno(err, SR_IO, errno, "list %s", store->dir);
     }
-    (void)snprintf(kept, sizeof(kept), NAME ".%" PRIu64, file->number);
+    (void)snprintf(kept, sizeof(kept), SR_FILE_SUBJECTS ".%" PRIu64, file->number);
     int status = SR_OK;
     for (const struct dirent *entry; status == SR_OK && (entry = readdir(dir)) != NULL;) {
-        if (strncmp(entry->d_name, NAME ".", strlen(NAME ".")) == 0 &&
+        if (strncmp(entry->d_name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0 &&
             strcmp(entry->d_name, kept) != 0) {
             status = shred(dirfd(dir), entry->d_name, err);
         }

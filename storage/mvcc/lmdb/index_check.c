@@ -4,9 +4,8 @@
  */
 #include "storage/mvcc/lmdb/index_check.h"
 
-#include <limits.h>
-#include <stdio.h>
-
+#include "base/file.h"
+#include "proto/file_names.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/lmdb/pages.h"
 
@@ -104,11 +103,8 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
                      struct sr_err *err)
 {
     uint8_t from[SR_LOG_KEY_BYTES];
-    char path[PATH_MAX];
 
-    if (snprintf(path, sizeof(path), "%s/data.mdb", dir) >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "path is too long");
-    }
+    const char *path = SR_PATH(dir, SR_FILE_DATABASE);
     SR_TRY(verify_small_tables(lmdb, txn, err));
     if (lmdb->fully_checked) {
         return verify_index(lmdb, txn, path, indexed, err);

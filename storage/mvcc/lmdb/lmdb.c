@@ -10,15 +10,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "proto/file_names.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/lmdb/pages.h"
@@ -206,7 +207,7 @@ static int sync_dir(const char *dir, struct sr_err *err)
  * exclusive use of the data directory is enforced elsewhere. */
 static int open_locked(const struct sr_store_options *options, struct sr_lmdb *lmdb)
 {
-    char lock[PATH_MAX];
+    const char *lock = SR_PATH(options->dir, SR_FILE_DATABASE_LOCK);
     char memory[32];
     int fd = memfd_create("lock.mdb", MFD_CLOEXEC);
     int status = 0;
@@ -215,9 +216,7 @@ static int open_locked(const struct sr_store_options *options, struct sr_lmdb *l
         return errno;
     }
     (void)snprintf(memory, sizeof(memory), "/proc/self/fd/%d", fd);
-    if (snprintf(lock, sizeof(lock), "%s/lock.mdb", options->dir) >= PATH_MAX) {
-        status = ENAMETOOLONG;
-    } else if ((unlink(lock) != 0 && errno != ENOENT) || symlink(memory, lock) != 0) {
+    if ((unlink(lock) != 0 && errno != ENOENT) || symlink(memory, lock) != 0) {
         status = errno;
     } else {
         status = mdb_env_open(lmdb->env, options->dir, MDB_NOTLS | MDB_NORDAHEAD, 0600);
@@ -297,7 +296,6 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
 static int check_pages(const struct sr_store_options *options, bool *ret_fully_checked,
                        struct sr_err *err)
 {
-    char path[PATH_MAX];
     int major = 0;
     int minor = 0;
 
@@ -307,9 +305,7 @@ static int check_pages(const struct sr_store_options *options, bool *ret_fully_c
                           "LMDB %d.%d is not supported: its file format is not that of LMDB 0.9",
                           major, minor);
     }
-    if (snprintf(path, PATH_MAX, "%s/data.mdb", options->dir) >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "path is too long");
-    }
+    const char *path = SR_PATH(options->dir, SR_FILE_DATABASE);
     return sr_pages_check_start(path, "idx", options->check_bytes_max, ret_fully_checked, err);
 }
 

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "proto/message.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
@@ -21,11 +22,6 @@
 _Static_assert(SR_AUDIT_KEYS_BYTES_MAX > 2 * SR_KEY_BYTES_MAX + 16, "an entry holds any range");
 
 #define EVENT_BLOCK 10 /* in the state hash */
-
-static struct sr_bytes content_of(const struct sr_buf *buf)
-{
-    return (struct sr_bytes){buf->data, buf->size};
-}
 
 static bool has_cached_flag(const struct sr_store *store, unsigned field)
 {
@@ -133,8 +129,8 @@ static void fill_from_event(const Strongroom__V1__AuditEvent *event, struct sr_b
     fields[SR_AUDIT_OPERATION] = sr_bytes_of(event->operation);
     fields[SR_AUDIT_USER] = sr_bytes_of(event->user);
     fields[SR_AUDIT_OUTCOME] = sr_bytes_of(event->outcome);
-    fields[SR_AUDIT_DETAIL] = (struct sr_bytes){event->detail.data, event->detail.len};
-    fields[SR_AUDIT_KEYS] = (struct sr_bytes){event->keys.data, event->keys.len};
+    fields[SR_AUDIT_DETAIL] = sr_bytes_from(event->detail);
+    fields[SR_AUDIT_KEYS] = sr_bytes_from(event->keys);
 }
 
 static void describe_command(struct sr_audit_description *description,
@@ -184,10 +180,10 @@ static void fill_from_command(struct sr_audit_description *description,
     } else if (command->user != NULL) {
         fields[SR_AUDIT_USER] = sr_bytes_of(command->user->user);
     }
-    fields[SR_AUDIT_OPERATION] = content_of(&description->operation);
+    fields[SR_AUDIT_OPERATION] = sr_buf_bytes(&description->operation);
     fields[SR_AUDIT_OUTCOME] = sr_bytes_of(sr_audit_outcome(error));
-    fields[SR_AUDIT_DETAIL] = content_of(&description->detail);
-    fields[SR_AUDIT_KEYS] = content_of(&description->keys);
+    fields[SR_AUDIT_DETAIL] = sr_buf_bytes(&description->detail);
+    fields[SR_AUDIT_KEYS] = sr_buf_bytes(&description->keys);
 }
 
 static void add_read_keys(struct sr_buf *keys, const Strongroom__Command *command)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/message.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/audit/audit_table.h"
@@ -78,10 +79,9 @@ static int install(struct sr_store *store, Strongroom__V1__AuditState next, stru
 {
     next.epoch++;
     next.cluster_id = store->options.cluster_id;
-    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
-    struct sr_system_record *system_record = sr_system_record_new(
-        (struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
-    sr_free(packed);
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    struct sr_system_record *system_record =
+        sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
     sr_check(sr_audit_state_check(store, system_record, err) == SR_OK);
     return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_AUDIT,
                                     system_record, err);
@@ -172,7 +172,7 @@ static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNIN
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
-    return sr_bytes_equal((struct sr_bytes){catalog->public_key.data, catalog->public_key.len},
+    return sr_bytes_equal(sr_bytes_from(catalog->public_key),
                           (struct sr_bytes){key, SR_SIGNING_BYTES});
 }
 
@@ -212,7 +212,7 @@ static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_
     size_t count = count_moved(state, link->number);
     const Strongroom__V1__AuditMoved *last = count > 0 ? state->moved[count - 1] : NULL;
     return last != NULL && last->number == link->number &&
-           sr_bytes_equal((struct sr_bytes){last->hash.data, last->hash.len},
+           sr_bytes_equal(sr_bytes_from(last->hash),
                           (struct sr_bytes){link->hash, sizeof(link->hash)});
 }
 

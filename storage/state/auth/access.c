@@ -277,11 +277,6 @@ bool sr_access_is_root(const struct sr_access *access, const char *user)
 
 /* ---- Permissions ---- */
 
-static struct sr_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
-
 static bool grants(const Authpb__Permission *permission, enum sr_right right)
 {
     return permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE ||
@@ -314,8 +309,8 @@ static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_
 {
     for (size_t i = 0; i < role->n_permissions; i++) {
         const Authpb__Permission *permission = role->permissions[i];
-        struct sr_key_range range =
-            sr_key_range_of(bytes_of(permission->key), bytes_of(permission->range_end), *successor);
+        struct sr_key_range range = sr_key_range_of(
+            sr_bytes_from(permission->key), sr_bytes_from(permission->range_end), *successor);
         *successor += permission->key.len + 1;
         for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
             struct sr_key_ranges *ranges = &rights->of[right];
@@ -330,7 +325,7 @@ static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_
             &rights->of[rule->kind == STRONGROOM__V1__RULE__KIND__ERASE ? SR_RIGHT_ERASE
                                                                         : NEEDS_ATTRIBUTION];
         ranges->list[ranges->count++] =
-            sr_key_range_of(bytes_of(rule->key), bytes_of(rule->range_end), *successor);
+            sr_key_range_of(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), *successor);
         *successor += rule->key.len + 1;
     }
 }

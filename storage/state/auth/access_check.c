@@ -5,25 +5,21 @@
  */
 #include "base/alloc.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "storage/state/auth/users.h"
-
-static struct sr_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
 
 bool sr_access_permits_range(struct sr_access *access, const Strongroom__Caller *caller,
                              const Etcdserverpb__RangeRequest *request)
 {
     return request->key.len == 0 ||
-           sr_access_permits(access, caller, SR_RIGHT_READ, bytes_of(request->key),
-                             bytes_of(request->range_end));
+           sr_access_permits(access, caller, SR_RIGHT_READ, sr_bytes_from(request->key),
+                             sr_bytes_from(request->range_end));
 }
 
 bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__PutRequest *request)
 {
-    struct sr_bytes key = bytes_of(request->key);
+    struct sr_bytes key = sr_bytes_from(request->key);
     const struct sr_bytes no_range_end = {0};
     return key.size == 0 || (sr_access_permits(access, caller, SR_RIGHT_WRITE, key, no_range_end) &&
                              (!request->prev_kv ||
@@ -33,8 +29,8 @@ bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *c
 bool sr_access_permits_delete(struct sr_access *access, const Strongroom__Caller *caller,
                               const Etcdserverpb__DeleteRangeRequest *request)
 {
-    struct sr_bytes key = bytes_of(request->key);
-    struct sr_bytes end = bytes_of(request->range_end);
+    struct sr_bytes key = sr_bytes_from(request->key);
+    struct sr_bytes end = sr_bytes_from(request->range_end);
     return key.size == 0 ||
            (sr_access_permits(access, caller, SR_RIGHT_WRITE, key, end) &&
             (!request->prev_kv || sr_access_permits(access, caller, SR_RIGHT_READ, key, end)));
@@ -65,8 +61,8 @@ bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *c
     for (size_t i = 0; i < request->n_compare; i++) {
         const Etcdserverpb__Compare *compare = request->compare[i];
         if (compare->key.len > 0 &&
-            !sr_access_permits(access, caller, SR_RIGHT_READ, bytes_of(compare->key),
-                               bytes_of(compare->range_end))) {
+            !sr_access_permits(access, caller, SR_RIGHT_READ, sr_bytes_from(compare->key),
+                               sr_bytes_from(compare->range_end))) {
             return false;
         }
     }
@@ -100,7 +96,7 @@ bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongr
 {
     uint8_t *end = end_of(subject);
     bool is_needed =
-        end != NULL && sr_access_needs_attribution(access, caller, bytes_of(subject),
+        end != NULL && sr_access_needs_attribution(access, caller, sr_bytes_from(subject),
                                                    (struct sr_bytes){end, subject.len});
     sr_free(end);
     return is_needed;
@@ -111,7 +107,7 @@ bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller 
 {
     uint8_t *end = end_of(subject);
     bool permits =
-        end != NULL && sr_access_permits(access, caller, SR_RIGHT_ERASE, bytes_of(subject),
+        end != NULL && sr_access_permits(access, caller, SR_RIGHT_ERASE, sr_bytes_from(subject),
                                          (struct sr_bytes){end, subject.len});
     sr_free(end);
     return permits;

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "storage/state/auth/users.h"
 
 static bool is_too_long(const char *name)
@@ -202,11 +203,6 @@ static enum sr_api_error delete_role(Strongroom__AuthState *record, const char *
     return SR_API_NONE;
 }
 
-static struct sr_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
-
 /* Returns the position of the permission for exactly this interval, or where to insert it. */
 static size_t find_permission(const Strongroom__Role *role, struct sr_bytes key,
                               struct sr_bytes range_end, bool *ret_found)
@@ -214,8 +210,9 @@ static size_t find_permission(const Strongroom__Role *role, struct sr_bytes key,
     *ret_found = false;
     for (size_t i = 0; i < role->n_permissions; i++) {
         const Authpb__Permission *permission = role->permissions[i];
-        int order = sr_bytes_compare(bytes_of(permission->key), key);
-        order = order != 0 ? order : sr_bytes_compare(bytes_of(permission->range_end), range_end);
+        int order = sr_bytes_compare(sr_bytes_from(permission->key), key);
+        order =
+            order != 0 ? order : sr_bytes_compare(sr_bytes_from(permission->range_end), range_end);
         if (order >= 0) {
             *ret_found = order == 0;
             return i;
@@ -240,15 +237,15 @@ grant_permission(struct sr_arena *arena, const Strongroom__AuthState *record,
     if (permission == NULL) {
         return SR_API_PERMISSION_NOT_GIVEN;
     }
-    if (!is_interval(bytes_of(permission->key), bytes_of(permission->range_end)) ||
+    if (!is_interval(sr_bytes_from(permission->key), sr_bytes_from(permission->range_end)) ||
         (unsigned)permission->permtype > AUTHPB__PERMISSION__TYPE__READWRITE) {
         return SR_API_INVALID_AUTH_MANAGEMENT;
     }
     if (role == NULL) {
         return SR_API_ROLE_NOT_FOUND;
     }
-    size_t at =
-        find_permission(role, bytes_of(permission->key), bytes_of(permission->range_end), &found);
+    size_t at = find_permission(role, sr_bytes_from(permission->key),
+                                sr_bytes_from(permission->range_end), &found);
     if (found) {
         role->permissions[at] = permission;
     } else {
@@ -268,7 +265,8 @@ revoke_permission(const Strongroom__AuthState *record,
     if (role == NULL) {
         return SR_API_ROLE_NOT_FOUND;
     }
-    size_t at = find_permission(role, bytes_of(request->key), bytes_of(request->range_end), &found);
+    size_t at = find_permission(role, sr_bytes_from(request->key),
+                                sr_bytes_from(request->range_end), &found);
     if (!found) {
         return SR_API_PERMISSION_NOT_GRANTED;
     }
@@ -279,8 +277,8 @@ revoke_permission(const Strongroom__AuthState *record,
 
 static bool are_same_rule(const Strongroom__V1__Rule *a, const Strongroom__V1__Rule *b)
 {
-    return a->kind == b->kind && sr_bytes_equal(bytes_of(a->key), bytes_of(b->key)) &&
-           sr_bytes_equal(bytes_of(a->range_end), bytes_of(b->range_end));
+    return a->kind == b->kind && sr_bytes_equal(sr_bytes_from(a->key), sr_bytes_from(b->key)) &&
+           sr_bytes_equal(sr_bytes_from(a->range_end), sr_bytes_from(b->range_end));
 }
 
 static enum sr_api_error change_rule(struct sr_arena *arena, const Strongroom__AuthState *record,
@@ -290,7 +288,7 @@ static enum sr_api_error change_rule(struct sr_arena *arena, const Strongroom__A
     Strongroom__V1__Rule *rule = request->rule;
     Strongroom__Role *role = find_role(record, request->role);
     size_t at = 0;
-    if (rule == NULL || !is_interval(bytes_of(rule->key), bytes_of(rule->range_end)) ||
+    if (rule == NULL || !is_interval(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end)) ||
         (rule->kind != STRONGROOM__V1__RULE__KIND__ERASE &&
          rule->kind != STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION)) {
         return SR_API_INVALID_AUTH_MANAGEMENT;

@@ -11,7 +11,7 @@
 
 static bool is_same(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
-    return sr_bytes_equal((struct sr_bytes){a.data, a.len}, (struct sr_bytes){b.data, b.len});
+    return sr_bytes_equal(sr_bytes_from(a), sr_bytes_from(b));
 }
 
 /* Reduces @permission to what @newest grants on the same range. False: nothing is left. */
@@ -133,8 +133,7 @@ int sr_users_narrow(struct sr_bytes old, struct sr_bytes newest, struct sr_buf *
         sr_buf_append(out, newest.data, newest.size);
     } else {
         narrow_state(state, later, ret);
-        (void)strongroom__auth_state__pack(
-            state, sr_buf_extend(out, strongroom__auth_state__get_packed_size(state)));
+        sr_message_append(out, &state->base);
     }
     int status = SR_OK;
     return status;

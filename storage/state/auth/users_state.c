@@ -89,8 +89,7 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
 static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t epoch)
 {
     struct sr_buf packed = {0};
-    size_t size = protobuf_c_message_get_packed_size(record);
-    (void)protobuf_c_message_pack(record, sr_buf_extend(&packed, size));
+    sr_message_append(&packed, record);
     struct sr_system_record *system_record =
         sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     system_record->epoch = epoch;

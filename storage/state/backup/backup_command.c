@@ -19,6 +19,7 @@
 #include "proto/api_error.h"
 #include "proto/backup.pb-c.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/related.h"
@@ -681,8 +682,7 @@ enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
         if (!sr_backup_catalog_is_valid(&builder.catalog)) {
             return SR_API_BACKUP_INVALID; /* no node could load it or apply a command to it */
         }
-        size_t size = strongroom__backup_catalog__get_packed_size(&builder.catalog);
-        (void)strongroom__backup_catalog__pack(&builder.catalog, sr_buf_extend(ret_packed, size));
+        sr_message_append(ret_packed, &builder.catalog.base);
     }
     return error;
 }

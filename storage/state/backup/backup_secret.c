@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
@@ -61,8 +62,7 @@ static void record_rotation(struct next *next, const Strongroom__BackupCatalog *
 static enum sr_api_error pack_next(Strongroom__BackupCatalog *next, struct sr_buf *ret_packed)
 {
     next->epoch++;
-    size_t size = strongroom__backup_catalog__get_packed_size(next);
-    (void)strongroom__backup_catalog__pack(next, sr_buf_extend(ret_packed, size));
+    sr_message_append(ret_packed, &next->base);
     return SR_API_NONE;
 }
 

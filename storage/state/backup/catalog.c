@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "proto/message.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/state/backup/backup_command.h"
@@ -88,8 +89,7 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     catalog.public_key = (ProtobufCBinaryData){SR_SIGNING_BYTES, secret->public_key};
     catalog.wrapping_key_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
     catalog.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
-    size_t size = strongroom__backup_catalog__get_packed_size(&catalog);
-    (void)strongroom__backup_catalog__pack(&catalog, sr_buf_extend(&out, size));
+    sr_message_append(&out, &catalog.base);
     int status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
                                  sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/message.h"
 #include "storage/state/backup/backup_command.h"
 
 /* The next catalog, with copies of its related clusters. It borrows all strings. */
@@ -37,8 +38,7 @@ static void next_pack(struct next *next, struct sr_buf *ret_packed)
     }
     catalog.related = pointers;
     catalog.epoch++;
-    size_t size = strongroom__backup_catalog__get_packed_size(&catalog);
-    (void)strongroom__backup_catalog__pack(&catalog, sr_buf_extend(ret_packed, size));
+    sr_message_append(ret_packed, &catalog.base);
 }
 
 /* Returns the entry, which is added if necessary. NULL: the list is full. */

@@ -14,6 +14,7 @@
 #include "proto/limits.h"
 #include "proto/lineage.h"
 #include "proto/member.h"
+#include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 
 /* The next membership. It points into the current one and the command, copies only the member or
@@ -620,8 +621,7 @@ enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
         builder.membership.epoch++;
-        size_t size = strongroom__membership__get_packed_size(&builder.membership);
-        strongroom__membership__pack(&builder.membership, sr_buf_extend(ret_packed, size));
+        sr_message_append(ret_packed, &builder.membership.base);
     }
     return error;
 }

@@ -7,6 +7,7 @@
 
 #include "proto/limits.h"
 #include "proto/member.h"
+#include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/cluster/cluster_command.h"
 
@@ -50,12 +51,6 @@ static void list_members(struct list *list, const Strongroom__Membership *member
     }
 }
 
-static void append(struct sr_buf *body, const ProtobufCMessage *message)
-{
-    size_t size = protobuf_c_message_get_packed_size(message);
-    protobuf_c_message_pack(message, sr_buf_extend(body, size));
-}
-
 static void pack_add_response(const Strongroom__Membership *membership, uint64_t id,
                               struct sr_buf *body)
 {
@@ -69,7 +64,7 @@ static void pack_add_response(const Strongroom__Membership *membership, uint64_t
             response.member = list.pointers[i];
         }
     }
-    append(body, &response.base);
+    sr_message_append(body, &response.base);
 }
 
 /* The responses of Remove, Update and Promote have the same fields. */
@@ -80,7 +75,7 @@ static void pack_members_response(const Strongroom__Membership *membership, stru
     list_members(&list, membership);
     response.members = list.pointers;
     response.n_members = list.count;
-    append(body, &response.base);
+    sr_message_append(body, &response.base);
 }
 
 static void pack_alarm_response(const Strongroom__AlarmInfo *alarm, struct sr_buf *body)
@@ -92,7 +87,7 @@ static void pack_alarm_response(const Strongroom__AlarmInfo *alarm, struct sr_bu
     member.alarm = (Etcdserverpb__AlarmType)alarm->alarm;
     response.alarms = members;
     response.n_alarms = 1;
-    append(body, &response.base);
+    sr_message_append(body, &response.base);
 }
 
 void sr_cluster_pack_response(const Strongroom__Membership *before,

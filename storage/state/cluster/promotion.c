@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/backup/catalog.h"
@@ -174,8 +175,7 @@ static int promote(struct sr_store *store, struct sr_statehash *hash,
 {
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     skip_revisions(&store->apply, before->lineage, next->lineage);
-    (void)strongroom__membership__pack(
-        next, sr_buf_extend(&packed, strongroom__membership__get_packed_size(next)));
+    sr_message_append(&packed, &next->base);
     SR_TRY(sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err));
     return sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err);
 }

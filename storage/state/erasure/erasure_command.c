@@ -176,8 +176,7 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
     if (sr_reply_is_open(step->reply)) {
         struct sr_buf *buf = &step->reply->buf;
         size_t content = sr_response_begin(buf, (uint8_t)SR_RESPONSE_BYTES(field));
-        (void)protobuf_c_message_pack(
-            message, sr_buf_extend(buf, protobuf_c_message_get_packed_size(message)));
+        sr_message_append(buf, message);
         sr_response_end(buf, content);
         sr_response_number(buf, SR_RESPONSE_NUMBER(RESPONSE_KEY_EPOCH),
                            step->builder->state.hidden_epoch);
@@ -643,9 +642,7 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     struct sr_store *store = builder->store;
     struct sr_buf packed = {0};
     builder->state.epoch++;
-    (void)strongroom__erasure_state__pack(
-        &builder->state,
-        sr_buf_extend(&packed, strongroom__erasure_state__get_packed_size(&builder->state)));
+    sr_message_append(&packed, &builder->state.base);
     struct sr_system_record *system_record =
         sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);

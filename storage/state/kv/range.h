@@ -5,6 +5,7 @@
 #ifndef SR_STORAGE_STATE_KV_RANGE_H
 #define SR_STORAGE_STATE_KV_RANGE_H
 
+#include "proto/message.h"
 #include "storage/mvcc/mvcc.h"
 
 /* As sr_range_new, but at @revision, which the caller has checked; INT64_MAX: the newest. The
@@ -25,10 +26,5 @@ int sr_range_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
 
 /* Whether @interval, which must have an end, can contain no key. */
 bool sr_interval_is_empty(const struct sr_interval *interval);
-
-static inline struct sr_bytes sr_bytes_from(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
 
 #endif

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/command.h"
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
 #include "storage/state/apply_internal.h"
@@ -338,10 +339,8 @@ static int advance_erasures(struct step *step, uint64_t elapsed_ms)
         sr_system_record_current(step->store, SR_SYSTEM_ERASURE);
     bool has_hidden = state->n_hidden > 0 && !sr_erasure_is_inherited(step->store, state);
     Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     elapse.elapsed_ms = elapsed_ms;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE;
-    change.elapse = &elapse;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(ELAPSE, elapse, &elapse);
     return has_hidden ? sr_erasure_apply(step->change, &change, step->command->wall_ms,
                                          &(struct sr_reply){0}, &step->error, step->err)
                       : SR_OK;

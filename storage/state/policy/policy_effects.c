@@ -5,6 +5,7 @@
  */
 #include "storage/state/policy/policy_effects.h"
 
+#include "proto/command.h"
 #include "proto/subject.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/auth/users_state.h"
@@ -67,10 +68,8 @@ static int set_audit(struct sr_store *store, Strongroom__Command part, const str
                      const struct sr_policy *to, struct sr_err *err)
 {
     Strongroom__V1__AuditPolicy audit = sr_policy_audit(to);
-    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     enum sr_api_error error = SR_API_NONE;
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
-    change.replace = &audit;
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(REPLACE, replace, &audit);
     change.random =
         (ProtobufCBinaryData){RANDOM_PART_BYTES, part.policy->random.data + RANDOM_SALT};
     change.max_staleness_ms = from->auth.max_staleness_ms;
@@ -88,7 +87,6 @@ static int add_patterns(struct sr_change *change, Strongroom__Command part,
     SR_SHARED const Strongroom__ErasureState *state =
         sr_system_record_current(store, SR_SYSTEM_ERASURE);
     Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
-    Strongroom__ErasureChange erasure = STRONGROOM__ERASURE_CHANGE__INIT;
     char *patterns[SR_SUBJECT_PATTERNS_MAX];
     enum sr_api_error error = SR_API_NONE;
     for (unsigned i = 0; i < to->erasure.subjects_count; i++) {
@@ -103,8 +101,7 @@ static int add_patterns(struct sr_change *change, Strongroom__Command part,
     configure.random =
         (ProtobufCBinaryData){RANDOM_PART_BYTES, part.policy->random.data + RANDOM_EPOCH_KEY};
     configure.lineage = sr_get_u64(part.policy->random.data + RANDOM_LINEAGE);
-    erasure.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE;
-    erasure.configure = &configure;
+    Strongroom__ErasureChange erasure = SR_ERASURE_CHANGE(CONFIGURE, configure, &configure);
     part.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
     part.erasure = &erasure;
     sr_audit_before(store);
@@ -118,10 +115,8 @@ static int set_login_rules(struct sr_store *store, Strongroom__Command part,
 {
     struct sr_audit_context *audit = &store->apply_context->audit;
     Strongroom__LoginPolicy rules = sr_policy_login_rules(to);
-    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     enum sr_api_error error = SR_API_NONE;
-    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
-    change.policy = &rules;
+    Strongroom__AuthChange change = SR_AUTH_CHANGE(POLICY, policy, &rules);
     part.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     part.auth = &change;
     sr_audit_before(store);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/state/apply_internal.h"
 
@@ -60,20 +61,17 @@ void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
         next.revoked = old->revoked;
         next.n_revoked = old->n_revoked;
     }
-    uint8_t *bytes = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
     sr_buf_clear(out);
-    sr_buf_append(out, bytes, protobuf_c_message_pack(&next.base, bytes));
-    sr_free(bytes);
+    sr_message_append(out, &next.base);
 }
 
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
                             struct sr_err *err)
 {
     next.epoch++;
-    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
-    struct sr_system_record *record = sr_system_record_new(
-        (struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
-    sr_free(packed);
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    struct sr_system_record *record =
+        sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
     int status = sr_policy_state_check(store, record, err);
     if (status != SR_OK) {
         sr_system_record_unref(record);

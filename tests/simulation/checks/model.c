@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/command.pb-c.h"
+#include "proto/message.h"
 #include "storage/state/kv/command_values.h"
 #include "tests/simulation/world.h"
 
@@ -48,11 +49,6 @@ void model_close(struct model *model)
 
 /* ---- Keys ---- */
 
-static struct sr_bytes bytes_of(ProtobufCBinaryData data)
-{
-    return (struct sr_bytes){data.data, data.len};
-}
-
 bool model_is_within(const char *key, struct sr_bytes begin, struct sr_bytes end)
 {
     int order = sr_bytes_compare(sr_bytes_of(key), begin);
@@ -68,7 +64,7 @@ static const struct model_event *key_at(const struct model *model, size_t at)
 static bool find_key(const struct model *model, ProtobufCBinaryData key, size_t *ret_at)
 {
     for (*ret_at = 0; *ret_at < model->key_count; ++*ret_at) {
-        int order = sr_bytes_compare(sr_bytes_of(key_at(model, *ret_at)->key), bytes_of(key));
+        int order = sr_bytes_compare(sr_bytes_of(key_at(model, *ret_at)->key), sr_bytes_from(key));
         if (order >= 0) {
             return order == 0;
         }
@@ -121,9 +117,10 @@ static void delete_keys(struct model *model, const Etcdserverpb__DeleteRangeRequ
                                     .previous = model->keys[i],
                                     .by_lease = request == NULL};
         memcpy(event.key, key_at(model, i)->key, sizeof(event.key));
-        bool power_fails_now = request == NULL ? key_at(model, i)->lease == lease
-                                               : model_is_within(event.key, bytes_of(request->key),
-                                                                 bytes_of(request->range_end));
+        bool power_fails_now = request == NULL
+                                   ? key_at(model, i)->lease == lease
+                                   : model_is_within(event.key, sr_bytes_from(request->key),
+                                                     sr_bytes_from(request->range_end));
         if (power_fails_now) {
             add_event(model, &event);
         } else {
@@ -281,7 +278,7 @@ static enum sr_api_error decompress(void *arg, struct sr_bytes key, ProtobufCBin
     if (size > 0) {
         struct sr_decompressor decompressor = {0};
         struct sr_buf plain = {0};
-        sr_check(sr_decompress(&decompressor, bytes_of(*value), size, &plain, NULL) == SR_OK);
+        sr_check(sr_decompress(&decompressor, sr_bytes_from(*value), size, &plain, NULL) == SR_OK);
         free(value->data); /* protobuf-c uses malloc */
         *value = (ProtobufCBinaryData){size, malloc(size)};
         sr_check(value->data != NULL);

@@ -7,6 +7,7 @@
 #include "node/backup/backups.h"
 #include "node/cluster/backup_secret.h"
 #include "node/cluster/erasure.h"
+#include "proto/command.h"
 #include "tests/simulation/world.h"
 
 #define ROUND_NS (500 * WORLD_MS)
@@ -31,8 +32,9 @@ static size_t get_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_M
 static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChange *change)
 {
     const struct member *member = arg;
-    return sr_proposer_backup(member->backups->proposer, change, "controller",
-                              SR_REQUEST_TIMEOUT_MS);
+    return sr_proposer_propose(member->backups->proposer,
+                               SR_COMMAND(BACKUP, backup, sr_unconst(change)), "controller",
+                               SR_REQUEST_TIMEOUT_MS);
 }
 
 static void *run_controller(void *arg)

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "tests/unit/environment.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -61,10 +62,40 @@ static void a_write_error_names_the_path(void **state)
     assert_int_equal(sr_file_sync_dir(path, &err), SR_IO);
 }
 
+static void a_long_path_is_not_truncated(void **state)
+{
+    char slashes[PATH_MAX] = "";
+    (void)state;
+    memset(slashes, '/', PATH_MAX - sizeof("/dev"));
+    assert_int_equal(strlen(SR_PATH(slashes, "dev")), PATH_MAX - 1);
+    assert_true(sr_file_exists(slashes, "dev"));
+    assert_false(sr_file_exists(slashes, "devx"));
+    assert_int_equal(errno, ENOTDIR);
+}
+
+static void a_file_is_read_up_to_a_limit(void **state)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    const char *path = SR_PATH(dir, "file");
+    char content[8193] = "";
+    (void)state;
+    memset(content, 'x', 8192);
+    assert_int_equal(sr_file_read(path, 8192, &text, NULL), SR_NOT_FOUND);
+    assert_int_equal(sr_file_read(dir, 8192, &text, NULL), SR_IO);
+    assert_int_equal(sr_file_write(path, content, 8192, NULL), SR_OK);
+    assert_int_equal(sr_file_read(path, 8192, &text, NULL), SR_OK);
+    assert_string_equal((char *)text.data, content);
+    sr_buf_clear(&text);
+    assert_int_equal(sr_file_read(path, 8191, &text, NULL), SR_LIMIT);
+    unlink(path);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_is_replaced_atomically),
-                                       cmocka_unit_test(a_write_error_names_the_path)};
+                                       cmocka_unit_test(a_write_error_names_the_path),
+                                       cmocka_unit_test(a_long_path_is_not_truncated),
+                                       cmocka_unit_test(a_file_is_read_up_to_a_limit)};
     test_directory_create(dir);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

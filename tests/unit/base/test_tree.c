@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/tree.h"
+#include "node/datadir/copy.h"
 #include "tests/unit/environment.h"
 
 static char dir[64];

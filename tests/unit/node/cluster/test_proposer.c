@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "node/consensus/proposer.h"
+#include "proto/command.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/clock.h"
 
@@ -52,7 +53,7 @@ static enum sr_api_error remove_seven(struct sr_proposer *proposer, unsigned tim
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
     change.remove = 7;
-    return sr_proposer_change(proposer, &change, "n1", timeout_ms);
+    return sr_proposer_propose(proposer, SR_COMMAND(CLUSTER, cluster, &change), "n1", timeout_ms);
 }
 
 static struct sr_consensus *some_consensus(void)
@@ -106,10 +107,12 @@ static void backup_changes_are_proposed(void **state)
     change.renew = &renew;
     renew.number = 9;
     sr_proposer_start(*state, some_consensus());
-    assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_NONE);
+    assert_int_equal(sr_proposer_propose(*state, SR_COMMAND(BACKUP, backup, &change), "n2", 10000),
+                     SR_API_NONE);
     assert_string_equal(last_actor, "n2");
     next_result = SR_API_BACKUP_CLAIM_LOST;
-    assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_BACKUP_CLAIM_LOST);
+    assert_int_equal(sr_proposer_propose(*state, SR_COMMAND(BACKUP, backup, &change), "n2", 10000),
+                     SR_API_BACKUP_CLAIM_LOST);
     assert_int_equal(proposed, 2);
 }
 

@@ -11,6 +11,8 @@
 
 #include "base/alloc.h"
 #include "node/cluster/rejoin.h"
+#include "node/datadir/message_file.h"
+#include "proto/limits.h"
 #include "tests/unit/environment.h"
 
 static char dir[64];
@@ -51,6 +53,14 @@ static void leave(const char *name, const char *text)
     assert_int_equal(fclose(file), 0);
 }
 
+static void leave_peers(char **peers, size_t count)
+{
+    Strongroom__JoinPeersFile file = STRONGROOM__JOIN_PEERS_FILE__INIT;
+    file.peers = peers;
+    file.n_peers = count;
+    assert_int_equal(sr_message_file_write(dir, "join-peers", &file.base, NULL), SR_OK);
+}
+
 static void nothing_was_left(void **state)
 {
     struct sr_err err = {0};
@@ -65,7 +75,7 @@ static void peers_and_token_are_taken(void **state)
     struct sr_err err = {0};
     (void)state;
     leave("join-token", "t");
-    leave("join-peers", "a.example:2380\n[::1]:2380\n");
+    leave_peers((char *[]){"a.example:2380", "[::1]:2380"}, 2);
     assert_int_equal(sr_rejoin_load(&config, &err), SR_OK);
     assert_int_equal(config.cluster.join->peers_count, 2);
     assert_string_equal(config.cluster.join->peers[0], "a.example:2380");
@@ -77,14 +87,22 @@ static void peers_and_token_are_taken(void **state)
 
 static void anything_else_is_rejected(void **state)
 {
-    static const char *const texts[] = {"", "no address\n", "a.example:2380\n\n"};
+    char *peers[SR_MEMBERS_MAX + 1];
     (void)state;
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        struct sr_err err = {0};
-        leave("join-peers", texts[i]);
-        assert_int_equal(sr_rejoin_load(&config, &err), SR_CORRUPT);
-        assert_null(config.cluster.join);
+    for (size_t i = 0; i <= SR_MEMBERS_MAX; i++) {
+        peers[i] = "a.example:2380";
     }
+    leave("join-peers", "");
+    assert_int_equal(sr_rejoin_load(&config, NULL), SR_CORRUPT);
+    leave_peers(peers, 0);
+    assert_int_equal(sr_rejoin_load(&config, NULL), SR_CORRUPT);
+    leave_peers(peers, SR_MEMBERS_MAX + 1);
+    assert_int_equal(sr_rejoin_load(&config, NULL), SR_CORRUPT);
+    leave_peers((char *[]){"no address"}, 1);
+    assert_int_equal(sr_rejoin_load(&config, NULL), SR_CORRUPT);
+    leave_peers((char *[]){"a.example:2380", ""}, 2);
+    assert_int_equal(sr_rejoin_load(&config, NULL), SR_CORRUPT);
+    assert_null(config.cluster.join);
 }
 
 int main(void)
