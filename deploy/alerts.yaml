@@ -3,6 +3,9 @@
 # One Prometheus may monitor several clusters whose targets have the same names, so each rule groups by
 # cluster ID, which also distinguishes a restored cluster from the original. Every node reports the entire
 # backup catalog, so one scraped node is enough, provided that it has a leader: an isolated node reports stale data.
+#
+# Conditions with the same remedy are one alert, with one runbook. Each has its own rule, severity, and delay, and the
+# label `condition`.
 groups:
   - name: strongroom-cluster
     rules:
@@ -21,14 +24,22 @@ groups:
           summary: The cluster has no leader.
           description: "No scraped node of {{ $labels.cluster }} has a leader. Member and backup alerts do not fire meanwhile."
           runbook_url: "docs/operations/alerts.md#strongroomnoleader"
-      - alert: StrongroomClusterUnreachable
+      - alert: StrongroomNotScraped
         expr: max by (cluster, cluster_id) (strongroom:up) == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: cluster}
         annotations:
           summary: No node can be scraped.
           description: "No node of {{ $labels.cluster }} can be scraped."
-          runbook_url: "docs/operations/alerts.md#strongroomclusterunreachable"
+          runbook_url: "docs/operations/alerts.md#strongroomnotscraped"
+      - alert: StrongroomNotScraped
+        expr: strongroom:up == 0 and on (cluster_id, member) strongroom:member_up == 1
+        for: 5m
+        labels: {severity: warning, condition: member}
+        annotations:
+          summary: A member cannot be scraped.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} is up, but cannot be scraped."
+          runbook_url: "docs/operations/alerts.md#strongroomnotscraped"
       - alert: StrongroomMemberDown
         expr: strongroom:member_up == 0
         for: 2m
@@ -37,31 +48,23 @@ groups:
           summary: A member is down.
           description: "The leader cannot reach {{ $labels.member }} of {{ $labels.cluster }}."
           runbook_url: "docs/operations/alerts.md#strongroommemberdown"
-      - alert: StrongroomMemberNotScraped
-        expr: strongroom:up == 0 and on (cluster_id, member) strongroom:member_up == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: A member cannot be scraped.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} is up, but cannot be scraped."
-          runbook_url: "docs/operations/alerts.md#strongroommembernotscraped"
       - alert: StrongroomMemberLagging
         expr: max by (cluster, cluster_id, member) ((strongroom_member_lag_entries and strongroom_member_up == 1 and strongroom_member_caught_up == 0) * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)
         for: 2m
-        labels: {severity: warning}
+        labels: {severity: warning, condition: member}
         annotations:
           summary: A member is lagging.
           description: "{{ $labels.member }} of {{ $labels.cluster }} is {{ $value }} entries behind the leader."
           runbook_url: "docs/operations/alerts.md#strongroommemberlagging"
-      - alert: StrongroomStandbyLag
+      - alert: StrongroomMemberLagging
         # A promotion starts from the most advanced standby of a region.
         expr: min by (cluster, cluster_id, region) (strongroom_standby_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:leader) > 30
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: standbys}
         annotations:
           summary: All standbys of a region lack recent writes.
           description: "A promotion of {{ $labels.cluster }} in {{ $labels.region }} would lose the writes of the last {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomstandbylag"
+          runbook_url: "docs/operations/alerts.md#strongroommemberlagging"
       - alert: StrongroomLeaderChanges
         expr: max by (cluster, cluster_id) (increase(strongroom_leader_changes_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 10
         labels: {severity: warning}
@@ -71,106 +74,136 @@ groups:
           runbook_url: "docs/operations/alerts.md#strongroomleaderchanges"
       - alert: StrongroomReplicasDiverged
         expr: max by (cluster, cluster_id) ((strongroom_cluster_alarms{alarm="CORRUPT"} > 0 or increase(strongroom_consistency_check_inconclusive_total[1h]) > 0) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info)
-        labels: {severity: critical}
+        labels: {severity: critical, condition: state}
         annotations:
           summary: Replicas have diverged.
           description: "The members of {{ $labels.cluster }} do not have the same records."
           runbook_url: "docs/operations/alerts.md#strongroomreplicasdiverged"
-      - alert: StrongroomFailedLogins
+      - alert: StrongroomReplicasDiverged
+        expr: increase(strongroom_raft_log_conflicts_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        labels: {severity: critical, condition: log}
+        annotations:
+          summary: Members disagree about a committed entry.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has a committed entry that conflicts with another member's. Its log names that member."
+          runbook_url: "docs/operations/alerts.md#strongroomreplicasdiverged"
+      - alert: StrongroomAttackSuspected
         expr: sum by (cluster, cluster_id) (increase(strongroom_logins_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 20
-        labels: {severity: warning}
+        labels: {severity: warning, condition: logins}
         annotations:
           summary: Many logins are failing.
           description: "{{ $labels.cluster }} rejected {{ $value | humanize }} logins in 5 minutes."
-          runbook_url: "docs/operations/alerts.md#strongroomfailedlogins"
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
+      - alert: StrongroomAttackSuspected
+        expr: sum by (cluster, cluster_id, member) (rate(strongroom_client_handshakes_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 50
+        for: 5m
+        labels: {severity: warning, condition: connections}
+        annotations:
+          summary: The client port is being flooded.
+          description: "{{ $value }} connections per second fail their handshake on {{ $labels.member }} of {{ $labels.cluster }}."
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
   - name: strongroom-backups
     rules:
       - record: strongroom:node_with_leader
         expr: strongroom_node_info and on (job, instance) (strongroom_has_leader == 1)
-      - alert: StrongroomFullBackupOverdue
+      - alert: StrongroomBackupLate
         # Five backups a day are 4.8 hours apart, so this means two failures in a row.
         expr: time() - (max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) != 0) > 36000
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: full}
         annotations:
           summary: A full backup is overdue.
           description: "No full backup of {{ $labels.cluster }} has reached {{ $labels.target }} for {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomfullbackupoverdue"
-      - alert: StrongroomNoFullBackup
+          runbook_url: "docs/operations/alerts.md#strongroombackuplate"
+      - alert: StrongroomBackupLate
         expr: max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) == 0
         for: 30m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: first}
         annotations:
           summary: A target has no full backup.
           description: "No full backup of {{ $labels.cluster }} has ever reached {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomnofullbackup"
-      - alert: StrongroomBackupLag
+          runbook_url: "docs/operations/alerts.md#strongroombackuplate"
+      - alert: StrongroomBackupLate
         # Use the maximum, because a lagging node underreports.
         expr: max by (cluster, cluster_id, target) (strongroom_backup_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 300
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: incremental}
         annotations:
           summary: Recent writes are not backed up.
           description: "{{ $labels.target }} is missing the writes to {{ $labels.cluster }} of the last {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroombackuplag"
-      - alert: StrongroomBackupFailures
+          runbook_url: "docs/operations/alerts.md#strongroombackuplate"
+      - alert: StrongroomBackupFailing
         expr: sum by (cluster, cluster_id, member, target, type, reason) (increase(strongroom_backup_failures_total[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 5
-        labels: {severity: warning}
+        labels: {severity: warning, condition: errors}
         annotations:
           summary: Backups fail repeatedly.
           description: "Backups ({{ $labels.type }}) from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} are failing: {{ $labels.reason }}."
-          runbook_url: "docs/operations/alerts.md#strongroombackupfailures"
-      - alert: StrongroomBackupRejected
+          runbook_url: "docs/operations/alerts.md#strongroombackupfailing"
+      - alert: StrongroomBackupFailing
         expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_failures_total{reason=~"rejected|full|not_found"}[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
-        labels: {severity: critical}
+        labels: {severity: critical, condition: rejected}
         annotations:
           summary: A target rejects backups.
           description: "{{ $labels.target }} rejects the uploads of {{ $labels.member }} of {{ $labels.cluster }}. This needs an operator."
-          runbook_url: "docs/operations/alerts.md#strongroombackuprejected"
-      - alert: StrongroomRestoreTestFailed
+          runbook_url: "docs/operations/alerts.md#strongroombackupfailing"
+      - alert: StrongroomBackupFailing
+        expr: strongroom_audit_segment_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        for: 30m
+        labels: {severity: warning, condition: audit}
+        annotations:
+          summary: Moved audit entries cannot be checked.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} cannot read the audit segments at {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroombackupfailing"
+      - alert: StrongroomBackupUntested
         expr: min by (cluster, cluster_id, target) (strongroom_restore_test_last_successful * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) == 0
-        labels: {severity: critical}
+        labels: {severity: critical, condition: failed}
         annotations:
           summary: A full backup failed its restore test.
           description: "The most recently tested backup of {{ $labels.cluster }} at {{ $labels.target }} cannot be restored."
-          runbook_url: "docs/operations/alerts.md#strongroomrestoretestfailed"
-      - alert: StrongroomFullBackupsMissing
-        expr: max by (cluster, cluster_id, target) (strongroom_backup_full_missing * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: Full backups have disappeared.
-          description: "{{ $value }} full backups are missing from {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomfullbackupsmissing"
-      - alert: StrongroomIncrementalBackupsMissing
-        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_missing_detected_total{type="incremental"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: Incremental backups have disappeared.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} found incremental backups missing from {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomincrementalbackupsmissing"
-      - alert: StrongroomRestoreTestErrors
+          runbook_url: "docs/operations/alerts.md#strongroombackupuntested"
+      - alert: StrongroomBackupUntested
         expr: sum by (cluster, cluster_id, member, target, reason) (increase(strongroom_restore_test_failures_total{reason!="bad"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 3
-        labels: {severity: warning}
+        labels: {severity: warning, condition: errors}
         annotations:
           summary: Restore tests cannot run.
           description: "{{ $labels.member }} of {{ $labels.cluster }} cannot test the backups at {{ $labels.target }}: {{ $labels.reason }}."
-          runbook_url: "docs/operations/alerts.md#strongroomrestoretesterrors"
-      - alert: StrongroomRestoreTestOverdue
+          runbook_url: "docs/operations/alerts.md#strongroombackupuntested"
+      - alert: StrongroomBackupUntested
         expr: time() - max by (cluster, cluster_id, target) (strongroom_restore_test_last_success_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 86400
         for: 30m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: overdue}
         annotations:
           summary: No restore test has succeeded for a day.
           description: "No backup of {{ $labels.cluster }} at {{ $labels.target }} has passed a restore test for a day."
-          runbook_url: "docs/operations/alerts.md#strongroomrestoretestoverdue"
-      - alert: StrongroomFullBackupsUntested
+          runbook_url: "docs/operations/alerts.md#strongroombackupuntested"
+      - alert: StrongroomBackupUntested
         expr: max by (cluster, cluster_id, target) (strongroom_backup_full_untested * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 10
         for: 30m
-        labels: {severity: warning}
+        labels: {severity: warning, condition: backlog}
         annotations:
           summary: Many full backups are untested.
           description: "{{ $value }} full backups of {{ $labels.cluster }} at {{ $labels.target }} have not passed a restore test."
-          runbook_url: "docs/operations/alerts.md#strongroomfullbackupsuntested"
+          runbook_url: "docs/operations/alerts.md#strongroombackupuntested"
+      - alert: StrongroomBackupMissing
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_full_missing * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
+        labels: {severity: critical, condition: full}
+        annotations:
+          summary: Full backups have disappeared.
+          description: "{{ $value }} full backups are missing from {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
+      - alert: StrongroomBackupMissing
+        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_missing_detected_total{type="incremental"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
+        labels: {severity: critical, condition: incremental}
+        annotations:
+          summary: Incremental backups have disappeared.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} found incremental backups missing from {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
+      - alert: StrongroomBackupMissing
+        expr: max by (cluster, cluster_id, target) (strongroom_audit_missing_entries * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
+        labels: {severity: critical, condition: audit}
+        annotations:
+          summary: Moved audit entries have disappeared.
+          description: "{{ $value }} audit entries are missing or corrupt at {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
       - alert: StrongroomRestoreTestSlow
         expr: max by (cluster, cluster_id, target) (strongroom_restore_test_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600
         labels: {severity: warning}
@@ -187,57 +220,43 @@ groups:
           summary: Log lines are being dropped.
           description: "{{ $labels.member }} of {{ $labels.cluster }} drops log lines because its standard error is not being read."
           runbook_url: "docs/operations/alerts.md#strongroomloglinesdropped"
-      - alert: StrongroomRaftLogConflict
-        expr: increase(strongroom_raft_log_conflicts_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
-        labels: {severity: critical}
-        annotations:
-          summary: Members disagree about a committed entry.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} has a committed entry that conflicts with another member's. Its log names that member."
-          runbook_url: "docs/operations/alerts.md#strongroomraftlogconflict"
       # These three counters can rise before the first scrape after a start.
-      - alert: StrongroomRollbackDetected
+      - alert: StrongroomRollback
         expr: (strongroom_rollbacks_detected_total > 0 and (increase(strongroom_rollbacks_detected_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
-        labels: {severity: critical}
+        labels: {severity: critical, condition: detected}
         annotations:
           summary: A data directory was rolled back.
           description: "{{ $labels.member }} of {{ $labels.cluster }} started without data that it had acknowledged."
-          runbook_url: "docs/operations/alerts.md#strongroomrollbackdetected"
-      - alert: StrongroomRollbackCheckTimedOut
+          runbook_url: "docs/operations/alerts.md#strongroomrollback"
+      - alert: StrongroomRollback
         expr: (strongroom_rollback_check_timeouts_total > 0 and (increase(strongroom_rollback_check_timeouts_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
-        labels: {severity: warning}
+        labels: {severity: warning, condition: timeout}
         annotations:
           summary: The rollback check timed out.
           description: "{{ $labels.member }} of {{ $labels.cluster }} skipped an unreachable voter. If its disk was rolled back, acknowledged writes can be lost."
-          runbook_url: "docs/operations/alerts.md#strongroomrollbackchecktimedout"
-      - alert: StrongroomRollbackCheckConflict
+          runbook_url: "docs/operations/alerts.md#strongroomrollback"
+      - alert: StrongroomRollback
         expr: (strongroom_rollback_check_conflicts_total > 0 and (increase(strongroom_rollback_check_conflicts_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
-        labels: {severity: warning}
+        labels: {severity: warning, condition: conflict}
         annotations:
           summary: A voter that missed the rollback check has entries that the cluster discards.
           description: "{{ $labels.member }} of {{ $labels.cluster }} had skipped that voter. If its disk was rolled back, acknowledged writes are lost."
-          runbook_url: "docs/operations/alerts.md#strongroomrollbackcheckconflict"
-      - alert: StrongroomDiskStalled
+          runbook_url: "docs/operations/alerts.md#strongroomrollback"
+      - alert: StrongroomDiskSlow
         expr: strongroom_raft_log_stall_seconds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 10
-        labels: {severity: critical}
+        labels: {severity: critical, condition: stalled}
         annotations:
           summary: A disk is stalled.
           description: "A disk write on {{ $labels.member }} of {{ $labels.cluster }} has been pending for {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomdiskstalled"
-      - alert: StrongroomAuditEntriesMissing
-        expr: max by (cluster, cluster_id, target) (strongroom_audit_missing_entries * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
-        labels: {severity: critical}
+          runbook_url: "docs/operations/alerts.md#strongroomdiskslow"
+      - alert: StrongroomDiskSlow
+        expr: histogram_quantile(0.99, rate(strongroom_raft_log_fsync_duration_seconds_bucket[2m])) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.25
+        for: 3m
+        labels: {severity: critical, condition: syncs}
         annotations:
-          summary: Moved audit entries have disappeared.
-          description: "{{ $value }} audit entries are missing or corrupt at {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomauditentriesmissing"
-      - alert: StrongroomAuditSegmentCheckFailing
-        expr: strongroom_audit_segment_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: Moved audit entries cannot be checked.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} cannot read the audit segments at {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomauditsegmentcheckfailing"
+          summary: Disk syncs are slow.
+          description: "The 99th percentile of Raft log syncs on {{ $labels.member }} of {{ $labels.cluster }} is {{ $value | humanizeDuration }}."
+          runbook_url: "docs/operations/alerts.md#strongroomdiskslow"
       - alert: StrongroomAuditDisabled
         expr: (max_over_time(strongroom_audit_enabled[1d]) - strongroom_audit_enabled) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 2m
@@ -246,36 +265,36 @@ groups:
           summary: Auditing was disabled.
           description: "{{ $labels.member }} of {{ $labels.cluster }} had auditing enabled within the last day, and no longer does."
           runbook_url: "docs/operations/alerts.md#strongroomauditdisabled"
-      - alert: StrongroomErasureBurst
-        expr: max by (cluster, cluster_id) (increase(strongroom_erasure_requests_total[1h]) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 10
-        labels: {severity: critical}
-        annotations:
-          summary: Many erasures were requested.
-          description: "{{ $labels.cluster }} received more than 10 erasure requests within an hour."
-          runbook_url: "docs/operations/alerts.md#strongroomerasureburst"
       - alert: StrongroomActionPending
         expr: max by (cluster, cluster_id, kind) (strongroom_pending_actions * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, condition: waiting}
         annotations:
           summary: An action waits for its grace period.
           description: "{{ $labels.cluster }} will carry out {{ $value }} actions of the kind {{ $labels.kind }} unless an administrator cancels them."
           runbook_url: "docs/operations/alerts.md#strongroomactionpending"
-      - alert: StrongroomErasurePending
+      - alert: StrongroomActionPending
+        expr: max by (cluster, cluster_id) (increase(strongroom_erasure_requests_total[1h]) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 10
+        labels: {severity: critical, condition: erasure_burst}
+        annotations:
+          summary: Many erasures were requested.
+          description: "{{ $labels.cluster }} received more than 10 erasure requests within an hour."
+          runbook_url: "docs/operations/alerts.md#strongroomactionpending"
+      - alert: StrongroomErasureIncomplete
         expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1d
-        labels: {severity: warning}
+        labels: {severity: warning, condition: pending}
         annotations:
           summary: An erasure is not complete.
           description: "{{ $labels.cluster }} has had pending erasures for a day."
-          runbook_url: "docs/operations/alerts.md#strongroomerasurepending"
-      - alert: StrongroomErasureBlocked
+          runbook_url: "docs/operations/alerts.md#strongroomerasureincomplete"
+      - alert: StrongroomErasureIncomplete
         expr: max by (cluster, cluster_id) (strongroom_erasure_blocked_targets * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1h
-        labels: {severity: warning}
+        labels: {severity: warning, condition: blocked}
         annotations:
           summary: Keys cannot be destroyed at a target.
           description: "{{ $labels.cluster }} cannot complete any erasure."
-          runbook_url: "docs/operations/alerts.md#strongroomerasureblocked"
+          runbook_url: "docs/operations/alerts.md#strongroomerasureincomplete"
       - alert: StrongroomKeyOverdue
         expr: strongroom_key_overdue * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 1d
@@ -294,33 +313,25 @@ groups:
           runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
       - alert: StrongroomCertificateExpiring
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 30 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
-        labels: {severity: warning}
+        labels: {severity: warning, condition: due}
         annotations:
           summary: A certificate is due for renewal.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiring"
-      - alert: StrongroomCertificateExpiryImminent
+      - alert: StrongroomCertificateExpiring
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 8, 7 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
-        labels: {severity: critical}
+        labels: {severity: critical, condition: imminent}
         annotations:
           summary: A certificate is about to expire.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiryimminent"
-      - alert: StrongroomRevocationListExpiring
+          runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiring"
+      - alert: StrongroomCertificateExpiring
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 2 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
-        labels: {severity: critical}
+        labels: {severity: critical, condition: crl}
         annotations:
           summary: A revocation list is about to expire.
           description: "{{ $labels.member }} of {{ $labels.cluster }} needs a new list for its {{ $labels.port }} port."
-          runbook_url: "docs/operations/alerts.md#strongroomrevocationlistexpiring"
-      - alert: StrongroomCertificateCheckFailed
-        expr: strongroom_certificate_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: Members or clients would reject a node's certificate.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} has TLS files that fail a check. Do not restart it."
-          runbook_url: "docs/operations/alerts.md#strongroomcertificatecheckfailed"
+          runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiring"
       - alert: StrongroomSealed
         expr: strongroom_sealed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: critical}
@@ -336,14 +347,29 @@ groups:
           summary: A node has an empty data directory and is not part of a cluster.
           description: "{{ $labels.member }} of {{ $labels.cluster }} serves nothing. Its /readyz page gives the reason."
           runbook_url: "docs/operations/alerts.md#strongroombootstrappending"
-      - alert: StrongroomRestartCheckFailed
+      - alert: StrongroomRestartUnsafe
         expr: strongroom_restart_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, condition: files}
         annotations:
           summary: A node may fail to restart.
           description: "{{ $labels.member }} of {{ $labels.cluster }} is missing a valid file or master key that it needs at startup."
-          runbook_url: "docs/operations/alerts.md#strongroomrestartcheckfailed"
+          runbook_url: "docs/operations/alerts.md#strongroomrestartunsafe"
+      - alert: StrongroomRestartUnsafe
+        expr: strongroom_certificate_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        for: 10m
+        labels: {severity: warning, condition: certificate}
+        annotations:
+          summary: Members or clients would reject a node's certificate.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has TLS files that fail a check. Do not restart it."
+          runbook_url: "docs/operations/alerts.md#strongroomrestartunsafe"
+      - alert: StrongroomRestartUnsafe
+        expr: strongroom_reload_rejected * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        labels: {severity: warning, condition: reload}
+        annotations:
+          summary: A node rejected its new configuration.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} is still using its previous configuration."
+          runbook_url: "docs/operations/alerts.md#strongroomrestartunsafe"
       - alert: StrongroomClockJumped
         expr: strongroom_clock_jumped * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}
@@ -351,61 +377,46 @@ groups:
           summary: A node's wall clock has jumped.
           description: "The clock of {{ $labels.member }} of {{ $labels.cluster }} jumped by over an hour, or the node was down that long."
           runbook_url: "docs/operations/alerts.md#strongroomclockjumped"
-      - alert: StrongroomReloadRejected
-        expr: strongroom_reload_rejected * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
-        labels: {severity: warning}
-        annotations:
-          summary: A node rejected its new configuration.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} is still using its previous configuration."
-          runbook_url: "docs/operations/alerts.md#strongroomreloadrejected"
-      - alert: StrongroomConnectionFlood
-        expr: sum by (cluster, cluster_id, member) (rate(strongroom_client_handshakes_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 50
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: The client port is being flooded.
-          description: "{{ $value }} connections per second fail their handshake on {{ $labels.member }} of {{ $labels.cluster }}."
-          runbook_url: "docs/operations/alerts.md#strongroomconnectionflood"
-      - alert: StrongroomSlowSyncs
-        expr: histogram_quantile(0.99, rate(strongroom_raft_log_fsync_duration_seconds_bucket[2m])) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.25
-        for: 3m
-        labels: {severity: critical}
-        annotations:
-          summary: Disk syncs are slow.
-          description: "The 99th percentile of Raft log syncs on {{ $labels.member }} of {{ $labels.cluster }} is {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomslowsyncs"
-      - alert: StrongroomDiskFull
+      - alert: StrongroomSpaceLow
         expr: strongroom_has_space * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: full}
         annotations:
           summary: A disk is full.
           description: "{{ $labels.member }} of {{ $labels.cluster }} rejects puts."
-          runbook_url: "docs/operations/alerts.md#strongroomdiskfull"
-      - alert: StrongroomDiskFilling
+          runbook_url: "docs/operations/alerts.md#strongroomspacelow"
+      - alert: StrongroomSpaceLow
         expr: strongroom_disk_free_bytes / strongroom_disk_size_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 0.15
         for: 15m
-        labels: {severity: warning}
+        labels: {severity: warning, condition: disk}
         annotations:
           summary: A disk is nearly full.
           description: "{{ $labels.member }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its disk left."
-          runbook_url: "docs/operations/alerts.md#strongroomdiskfilling"
-      - alert: StrongroomDatabaseFilling
+          runbook_url: "docs/operations/alerts.md#strongroomspacelow"
+      - alert: StrongroomSpaceLow
         expr: strongroom_db_in_use_bytes / strongroom_db_limit_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, condition: database}
         annotations:
           summary: A database is close to its size limit.
           description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of what its disk or its quota allows."
-          runbook_url: "docs/operations/alerts.md#strongroomdatabasefilling"
-      - alert: StrongroomDatabaseFullSoon
+          runbook_url: "docs/operations/alerts.md#strongroomspacelow"
+      - alert: StrongroomSpaceLow
         expr: predict_linear(strongroom_db_in_use_bytes[6h], 3 * 86400) / strongroom_db_limit_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 1
         for: 1h
-        labels: {severity: warning}
+        labels: {severity: warning, condition: growth}
         annotations:
           summary: A database will be full within three days.
           description: "{{ $labels.member }} of {{ $labels.cluster }} will reject puts within three days if it keeps growing as in the last six hours."
-          runbook_url: "docs/operations/alerts.md#strongroomdatabasefullsoon"
+          runbook_url: "docs/operations/alerts.md#strongroomspacelow"
+      - alert: StrongroomSpaceLow
+        expr: strongroom_audit_bytes / strongroom_audit_budget_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
+        for: 5m
+        labels: {severity: warning, condition: audit}
+        annotations:
+          summary: The audit log is close to its size budget.
+          description: "The audit log on {{ $labels.member }} of {{ $labels.cluster }} takes {{ $value | humanizePercentage }} of its budget."
+          runbook_url: "docs/operations/alerts.md#strongroomspacelow"
       - alert: StrongroomCompactionDenied
         expr: increase(strongroom_compactions_denied_total[20m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: warning}
@@ -413,14 +424,6 @@ groups:
           summary: A compaction was denied.
           description: "{{ $labels.member }} of {{ $labels.cluster }} denied a compaction, so the history grows."
           runbook_url: "docs/operations/alerts.md#strongroomcompactiondenied"
-      - alert: StrongroomAuditBudget
-        expr: strongroom_audit_bytes / strongroom_audit_budget_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: The audit log is close to its size budget.
-          description: "The audit log on {{ $labels.member }} of {{ $labels.cluster }} takes {{ $value | humanizePercentage }} of its budget."
-          runbook_url: "docs/operations/alerts.md#strongroomauditbudget"
       - alert: StrongroomShareExhausted
         expr: strongroom_share_used_ratio * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
         for: 5m

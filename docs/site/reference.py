@@ -201,12 +201,16 @@ def metrics(page):
 def alerts(rules):
     for group in rules["groups"]:
         yield f"## {group['name'].removeprefix('strongroom-').capitalize()}"
+        previous = None
         for rule in group["rules"]:
             if "alert" in rule:
-                notes = rule["annotations"]
+                notes, labels = rule["annotations"], rule["labels"]
+                if rule["alert"] != previous:
+                    yield f"### {rule['alert']}\n\n[Runbook](../../{notes['runbook_url']})"
+                previous = rule["alert"]
+                condition = f"`{labels['condition']}`: " if "condition" in labels else ""
                 delay = f", after {rule['for']}" if "for" in rule else ""
-                yield (f"### {rule['alert']}\n\n{prose(notes['summary'])} *{rule['labels']['severity'].capitalize()}{delay}.* "
-                       f"[Runbook](../../{notes['runbook_url']})")
+                yield f"{condition}{prose(notes['summary'])} *{labels['severity'].capitalize()}{delay}.*"
             else:
                 yield f"### {rule['record']}\n\nA recording rule."
             yield f"```promql\n{rule['expr'].strip()}\n```"

@@ -69,9 +69,9 @@ SR_FINDING_KIND(
     restore_test_failed, SR_WARNING,
     "run `strongroom backup create`, and check all backups with `strongroom backup verify`");
 SR_FINDING_KIND(restore_test_overdue, SR_NOTICE,
-                "see StrongroomRestoreTestOverdue in docs/operations/alerts.md");
+                "see StrongroomBackupUntested in docs/operations/alerts.md");
 SR_FINDING_KIND(audit_entries_missing, SR_WARNING,
-                "see StrongroomAuditEntriesMissing in docs/operations/alerts.md");
+                "see StrongroomBackupMissing in docs/operations/alerts.md");
 
 static void check_uploads(const struct view *backup, const struct sr_backup_target *target,
                           struct sr_findings *findings)

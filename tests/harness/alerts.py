@@ -13,5 +13,11 @@ def promtool(*words):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def rule_name(alert, condition):
+    """Returns a name such as "NoLeader" or "SpaceLow:disk"."""
+    return alert.removeprefix("Strongroom") + (f":{condition}" if condition else "")
+
+
 RULES = ROOT / "deploy" / "alerts.yaml"
-ALERTS = re.findall(r"alert: Strongroom(\w+)", RULES.read_text())
+# (alert, condition or "") of each rule
+ALERT_RULES = re.findall(r"alert: (\w+).*?labels: \{severity: \w+(?:, condition: (\w+))?\}", RULES.read_text(), re.S)

@@ -11,6 +11,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
+from harness.alerts import rule_name
 from harness.backup.local import BackupCluster
 from harness.cluster import wait_for
 from harness.consistency import lose_entries
@@ -112,18 +113,18 @@ PLAN = [
     (15, 25, leader_killed, [], []),
     (35, 40, leader_paused, [], []),
     (50, 205, killed, [2], ["MemberDown/n2"]),
-    (65, 110, guessed, [1], ["FailedLogins"]),
+    (65, 110, guessed, [1], ["AttackSuspected:logins"]),
     (220, 305, killed, [2, 3], ["NoLeader"]),
-    (320, 540, slow, [3], ["SlowSyncs/n3"]),
-    (330, 425, full, [2], ["DiskFull/n2"]),
-    (440, 490, expiring, [1], ["CertificateExpiring/n1", "CertificateExpiryImminent/n1"]),
-    (550, 740, frozen, [2], ["DiskStalled/n2", "MemberLagging/n2"]),
-    (500, 900, target_gone, [], ["BackupRejected", "BackupFailures"]),
-    (755, 840, killed, [1, 2, 3], ["ClusterUnreachable"]),
-    (850, 900, diverged, [], ["ReplicasDiverged"]),
+    (320, 540, slow, [3], ["DiskSlow:syncs/n3"]),
+    (330, 425, full, [2], ["SpaceLow:full/n2"]),
+    (440, 490, expiring, [1], ["CertificateExpiring:due/n1", "CertificateExpiring:imminent/n1"]),
+    (550, 740, frozen, [2], ["DiskSlow:stalled/n2", "MemberLagging:member/n2"]),
+    (500, 900, target_gone, [], ["BackupFailing:rejected", "BackupFailing:errors"]),
+    (755, 840, killed, [1, 2, 3], ["NotScraped:cluster"]),
+    (850, 900, diverged, [], ["ReplicasDiverged:state"]),
 ]
 SETTLES_S = 45  # an alert must resolve within this time after its fault, plus its rate window
-WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}
+WINDOWS_S = {"AttackSuspected:logins": 300, "DiskSlow:syncs/n3": 120}
 
 
 @pytest.fixture
@@ -170,7 +171,7 @@ def test_just_the_right_alerts_fire(there, record_property):
         groups = prometheus.get("rules")["groups"]
     fired = {}
     for series in history:
-        name = series["metric"]["alertname"].removeprefix("Strongroom")
+        name = rule_name(series["metric"]["alertname"], series["metric"].get("condition"))
         name = name if name in spans else f"{name}/{series['metric'].get('member')}"
         fired.setdefault(name, []).extend(at - start for at, _ in series["values"])
     summary = ", ".join(f"{name} {min(at):.0f}-{max(at):.0f} s" for name, at in fired.items())

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness.alerts import ALERTS, promtool
+from harness.alerts import ALERT_RULES, promtool
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import ROOT, Pki
 from harness.runner.environment import USER, user_program
@@ -42,7 +42,7 @@ def test_the_mixin_has_rules_and_dashboard(tmp_path):
         "jsonnet", "-J", ROOT / "deploy", "-e", "local m = (import 'mixin.libsonnet') + "
         "{_config+: {strongroomDocsUrl: 'https://x/'}}; [m.prometheusAlerts, m.grafanaDashboards]"]))
     assert dashboards == {"strongroom.json": DASHBOARD}
-    assert json.dumps(rules).count("https://x/docs/") == len(ALERTS)
+    assert json.dumps(rules).count("https://x/docs/") == len(ALERT_RULES)
     (tmp_path / "rules").write_text(json.dumps(rules))
     promtool("check", "rules", tmp_path / "rules")
 

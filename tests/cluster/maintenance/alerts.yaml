@@ -54,22 +54,22 @@ tests:
       - series: strongroom_backup_failures_total{job="s", instance="a2", target="far", type="full", reason="rejected"}
         values: 0+1x800
     promql_expr_test:
-      - expr: count by (alertname, cluster, cluster_id, target, member) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, condition, cluster, cluster_id, target, member) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
-          - labels: '{alertname="StrongroomRestoreTestFailed", cluster="records", cluster_id="1", target="far"}'
+          - labels: '{alertname="StrongroomBackupUntested", condition="failed", cluster="records", cluster_id="1", target="far"}'
             value: 1
-          - labels: '{alertname="StrongroomBackupRejected", cluster="records", cluster_id="1", target="far", member="n2"}'
+          - labels: '{alertname="StrongroomBackupFailing", condition="rejected", cluster="records", cluster_id="1", target="far", member="n2"}'
             value: 1
-      - expr: count by (alertname, cluster, cluster_id, target) (ALERTS{alertstate="firing", alertname=~"StrongroomBackupLag|StrongroomFullBackupOverdue"})
+      - expr: count by (alertname, condition, cluster, cluster_id, target) (ALERTS{alertstate="firing", alertname="StrongroomBackupLate"})
         eval_time: 11h40m
         exp_samples:
-          - labels: '{alertname="StrongroomBackupLag", cluster="records", cluster_id="1", target="far"}'
+          - labels: '{alertname="StrongroomBackupLate", condition="incremental", cluster="records", cluster_id="1", target="far"}'
             value: 1
-          - labels: '{alertname="StrongroomFullBackupOverdue", cluster="records", cluster_id="1", target="far"}'
+          - labels: '{alertname="StrongroomBackupLate", condition="full", cluster="records", cluster_id="1", target="far"}'
             value: 1
       # Without a leader, the backup alerts stop and only NoLeader fires.
-      - expr: count by (alertname, cluster, cluster_id) (ALERTS{alertstate="firing", alertname!~".*Rejected|.*Failures"})
+      - expr: count by (alertname, condition, cluster, cluster_id) (ALERTS{alertstate="firing", alertname!="StrongroomBackupFailing"})
         eval_time: 13h
         exp_samples:
           - labels: '{alertname="StrongroomNoLeader", cluster="records", cluster_id="1"}'
@@ -86,11 +86,11 @@ tests:
       - series: strongroom_backup_full_missing{job="s", instance="a1", target="far", type="full"}
         values: 0x4 1x5
     promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertname=~".*Missing"})
+      - expr: count by (alertname, condition) (ALERTS{alertname=~".*Missing"})
         eval_time: 3m
         exp_samples: []
-      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*Missing"})
+      - expr: count by (alertname, condition) (ALERTS{alertstate="firing", alertname=~".*Missing"})
         eval_time: 8m
         exp_samples:
-          - {labels: '{alertname="StrongroomIncrementalBackupsMissing"}', value: 1}
-          - {labels: '{alertname="StrongroomFullBackupsMissing"}', value: 1}
+          - {labels: '{alertname="StrongroomBackupMissing", condition="incremental"}', value: 1}
+          - {labels: '{alertname="StrongroomBackupMissing", condition="full"}', value: 1}

@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 
-from harness.alerts import ALERTS, RULES, promtool
+from harness.alerts import ALERT_RULES, RULES, promtool, rule_name
 from harness.cluster import ROOT
 
 pytestmark = pytest.mark.skipif(shutil.which("promtool") is None,
@@ -23,65 +23,65 @@ def test_a_healthy_cluster_masks_no_other():
     promtool("test", "rules", pathlib.Path(__file__).with_name("alerts.yaml"))
 
 
-# Alert: minutes until it fires, metric, values that fire it, values that do not, other series.
+# Rule: minutes until it fires, metric, values that fire it, values that do not, other series.
 CASES = {
     "NoLeader": (2, "has_leader", "0", "1", {}),
-    "ClusterUnreachable": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
+    "NotScraped:cluster": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
     "MemberDown": (3, "member_up", "0", "1 1 0", {}),
-    "MemberNotScraped": (6, "up", "0", "1", {"member_up": "1"}),
-    "MemberLagging": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
-    "StandbyLag": (3, 'standby_lag_seconds,member="s1"', "31", "29", {}),
+    "NotScraped:member": (6, "up", "0", "1", {"member_up": "1"}),
+    "MemberLagging:member": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
+    "MemberLagging:standbys": (3, 'standby_lag_seconds,member="s1"', "31", "29", {}),
     "LeaderChanges": (10, "leader_changes_total", "0+2", "0 5", {}),
     "AuditDisabled": (5, "audit_enabled", "1 0", "0", {}),
-    "ReplicasDiverged": (3, "consistency_check_inconclusive_total", "0 1", "1", {}),
-    "FailedLogins": (3, "logins_failed_total", "0 30", "0+1", {}),
-    "FullBackupOverdue": (7, 'backup_last_success_timestamp_seconds,type="full"', "-37000", "-18000", {}),
-    "NoFullBackup": (32, 'backup_last_success_timestamp_seconds,type="full"', "0", "1", {}),
-    "BackupLag": (7, "backup_lag_seconds", "301", "20", {}),
-    "BackupFailures": (9, "backup_failures_total", "0+1", "0 2", {}),
-    "BackupRejected": (3, 'backup_failures_total,reason="full"', "0 1", "1", {}),
-    "RestoreTestFailed": (2, "restore_test_last_successful", "0", "1", {}),
-    "AuditEntriesMissing": (2, "audit_missing_entries", "1", "0", {}),
-    "AuditSegmentCheckFailing": (32, "audit_segment_check_failed", "1", "1 0", {}),
-    "FullBackupsMissing": (2, "backup_full_missing", "1", "0", {}),
-    "IncrementalBackupsMissing": (3, 'backup_missing_detected_total,type="incremental"', "0 1", "1", {}),
-    "RestoreTestErrors": (9, "restore_test_failures_total", "0+1", "0 1", {}),
-    "RestoreTestOverdue": (32, "restore_test_last_success_timestamp_seconds", "-90000", "0", {}),
-    "FullBackupsUntested": (32, "backup_full_untested", "11", "10", {}),
+    "ReplicasDiverged:state": (3, "consistency_check_inconclusive_total", "0 1", "1", {}),
+    "AttackSuspected:logins": (3, "logins_failed_total", "0 30", "0+1", {}),
+    "BackupLate:full": (7, 'backup_last_success_timestamp_seconds,type="full"', "-37000", "-18000", {}),
+    "BackupLate:first": (32, 'backup_last_success_timestamp_seconds,type="full"', "0", "1", {}),
+    "BackupLate:incremental": (7, "backup_lag_seconds", "301", "20", {}),
+    "BackupFailing:errors": (9, "backup_failures_total", "0+1", "0 2", {}),
+    "BackupFailing:rejected": (3, 'backup_failures_total,reason="full"', "0 1", "1", {}),
+    "BackupUntested:failed": (2, "restore_test_last_successful", "0", "1", {}),
+    "BackupMissing:audit": (2, "audit_missing_entries", "1", "0", {}),
+    "BackupFailing:audit": (32, "audit_segment_check_failed", "1", "1 0", {}),
+    "BackupMissing:full": (2, "backup_full_missing", "1", "0", {}),
+    "BackupMissing:incremental": (3, 'backup_missing_detected_total,type="incremental"', "0 1", "1", {}),
+    "BackupUntested:errors": (9, "restore_test_failures_total", "0+1", "0 1", {}),
+    "BackupUntested:overdue": (32, "restore_test_last_success_timestamp_seconds", "-90000", "0", {}),
+    "BackupUntested:backlog": (32, "backup_full_untested", "11", "10", {}),
     "RestoreTestSlow": (2, "restore_test_duration_seconds", "3601", "600", {}),
     "BootstrapPending": (6, "bootstrap_pending", "1", "1 0", {}),
-    "RestartCheckFailed": (11, "restart_check_failed", "1", "1 0", {}),
+    "RestartUnsafe:files": (11, "restart_check_failed", "1", "1 0", {}),
     "ClockJumped": (1, "clock_jumped", "1", "0", {}),
     "LogLinesDropped": (3, "log_lines_dropped_total", "0 1", "1", {}),
-    "RaftLogConflict": (3, "raft_log_conflicts_total", "0 1", "1", {}),
-    "RollbackDetected": (3, "rollbacks_detected_total", "0 1", "1", {"process_start_time_seconds": "-9000"}),
-    "RollbackCheckTimedOut": (3, "rollback_check_timeouts_total", "1", "0", {"process_start_time_seconds": "0"}),
-    "RollbackCheckConflict": (3, "rollback_check_conflicts_total", "0 1", "0", {}),
-    "DiskStalled": (1, "raft_log_stall_seconds", "11", "2", {}),
-    "ErasureBurst": (5, "erasure_requests_total", "0 11", "0 1 2 3", {}),
-    "ActionPending": (1, 'pending_actions,kind="policy"', "1", "0", {}),
-    "ErasurePending": (1500, "erasures_pending", "1", "1 1 0", {}),
-    "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
+    "ReplicasDiverged:log": (3, "raft_log_conflicts_total", "0 1", "1", {}),
+    "Rollback:detected": (3, "rollbacks_detected_total", "0 1", "1", {"process_start_time_seconds": "-9000"}),
+    "Rollback:timeout": (3, "rollback_check_timeouts_total", "1", "0", {"process_start_time_seconds": "0"}),
+    "Rollback:conflict": (3, "rollback_check_conflicts_total", "0 1", "0", {}),
+    "DiskSlow:stalled": (1, "raft_log_stall_seconds", "11", "2", {}),
+    "ActionPending:erasure_burst": (5, "erasure_requests_total", "0 11", "0 1 2 3", {}),
+    "ActionPending:waiting": (1, 'pending_actions,kind="policy"', "1", "0", {}),
+    "ErasureIncomplete:pending": (1500, "erasures_pending", "1", "1 1 0", {}),
+    "ErasureIncomplete:blocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
     # Evaluated at 60 s. The first and third have a lifetime of a day, the second of a year.
-    "CertificateExpiring": (1, "certificate_expiration_timestamp_seconds", "21000", "22000", {"certificate_lifetime_seconds": "86400"}),
-    "CertificateExpiryImminent": (1, "certificate_expiration_timestamp_seconds", "604000", "606000",
+    "CertificateExpiring:due": (1, "certificate_expiration_timestamp_seconds", "21000", "22000", {"certificate_lifetime_seconds": "86400"}),
+    "CertificateExpiring:imminent": (1, "certificate_expiration_timestamp_seconds", "604000", "606000",
                            {"certificate_lifetime_seconds": "31536000"}),
-    "RevocationListExpiring": (1, 'certificate_expiration_timestamp_seconds,certificate="crl"', "21000", "22000",
+    "CertificateExpiring:crl": (1, 'certificate_expiration_timestamp_seconds,certificate="crl"', "21000", "22000",
                            {'certificate_lifetime_seconds,certificate="crl"': "86400"}),
-    "CertificateCheckFailed": (11, "certificate_check_failed", "1", "1 0", {}),
+    "RestartUnsafe:certificate": (11, "certificate_check_failed", "1", "1 0", {}),
     "Sealed": (1, "sealed", "1", "0", {}),
-    "ReloadRejected": (1, "reload_rejected", "1", "0", {}),
-    "ConnectionFlood": (11, "client_handshakes_failed_total", "0+6000", "0+60", {}),
-    "SlowSyncs": (6, 'raft_log_fsync_duration_seconds_bucket,le="0.1"', "0+90", "0+100",
+    "RestartUnsafe:reload": (1, "reload_rejected", "1", "0", {}),
+    "AttackSuspected:connections": (11, "client_handshakes_failed_total", "0+6000", "0+60", {}),
+    "DiskSlow:syncs": (6, 'raft_log_fsync_duration_seconds_bucket,le="0.1"', "0+90", "0+100",
                   {f'raft_log_fsync_duration_seconds_bucket,le="{le}"': "0+100" for le in ("1", "+Inf")}),
-    "DiskFull": (2, "has_space", "0", "1", {}),
-    "DiskFilling": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
-    "DatabaseFilling": (6, "db_in_use_bytes", "81", "79", {"db_limit_bytes": "100"}),
-    "DatabaseFullSoon": (70, "db_in_use_bytes", "0+3", "0+2", {"db_limit_bytes": "10000"}),
+    "SpaceLow:full": (2, "has_space", "0", "1", {}),
+    "SpaceLow:disk": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
+    "SpaceLow:database": (6, "db_in_use_bytes", "81", "79", {"db_limit_bytes": "100"}),
+    "SpaceLow:growth": (70, "db_in_use_bytes", "0+3", "0+2", {"db_limit_bytes": "10000"}),
     "CompactionDenied": (3, "compactions_denied_total", "0 1", "1", {}),
-    "AuditBudget": (6, "audit_bytes", "81", "79", {"audit_budget_bytes": "100"}),
+    "SpaceLow:audit": (6, "audit_bytes", "81", "79", {"audit_budget_bytes": "100"}),
     "ShareExhausted": (6, "share_used_ratio", "0.81", "0.79", {}),
     "FileDescriptorsLow": (6, "process_open_fds", "91", "89", {"process_max_fds": "100"}),
 }
@@ -100,14 +100,15 @@ def series_of(cluster, metrics):
 
 def test_each_alert_fires_only_for_the_affected_cluster(tmp_path):
     tests = {"1m": [], "1h": []}  # long cases use longer steps
-    for alert in ALERTS:
-        minutes, metric, bad, good, others = CASES[alert]
+    assert sorted(rule_name(*rule) for rule in ALERT_RULES) == sorted(CASES)
+    for alert, condition in ALERT_RULES:
+        minutes, metric, bad, good, others = CASES[rule_name(alert, condition)]
         step = "1m" if minutes < 100 else "1h"
         tests[step].append({
             "interval": step,
             "input_series": [*series_of("bad", {**others, metric: bad}), *series_of("good", {**others, metric: good})],
             "promql_expr_test": [{
-                "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="Strongroom{alert}"}})',
+                "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="{alert}", condition="{condition}"}})',
                 "eval_time": f"{minutes}m", "exp_samples": [{"labels": '{cluster_id="bad"}', "value": 1}]}]})
     for step, some in tests.items():
         (tmp_path / step).write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": step, "tests": some}))
@@ -116,6 +117,9 @@ def test_each_alert_fires_only_for_the_affected_cluster(tmp_path):
 
 def test_each_alert_has_its_runbook():
     runbooks = "docs/operations/alerts.md"
-    assert re.findall(r"## Strongroom(\w+)", (ROOT / runbooks).read_text()) == ALERTS
+    sections = dict(re.findall(r"^## (\w+)\n((?:(?!## ).*\n)+)", (ROOT / runbooks).read_text(), re.M))
+    assert list(sections) == list(dict(ALERT_RULES))
+    assert len(sections) <= 30, "add a condition to the alert that has the same remedy"
+    assert all(f"- `{condition}`: " in sections[alert] for alert, condition in ALERT_RULES if condition)
     assert re.findall(r'runbook_url: "(.*)"', RULES.read_text()) == [
-        f"{runbooks}#strongroom{alert.lower()}" for alert in ALERTS]
+        f"{runbooks}#{alert.lower()}" for alert, _ in ALERT_RULES]
