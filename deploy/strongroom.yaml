@@ -13,7 +13,7 @@ data_dir: /var/lib/strongroom
 
 # The memory that the node derives its budgets from, at least 256 MiB (docs/operations/sizing.md).
 # The default and the maximum is the cgroup's limit or the machine's memory. Below 3 GiB, it also caps
-# client.max_connections, storage.memtable_bytes, and storage.index_buffer_entries.
+# client.max_connections, unstable.memtable_bytes, and unstable.index_buffer_entries.
 # memory_limit_bytes: 268435456
 
 # The keys of this node. The policy has the ages at which they are rotated.
@@ -143,27 +143,16 @@ raft:
   # 150ms to 1m. 1s tolerates distant regions; `strongroom cluster init` writes 500ms, for the zones of
   # one region. If the leader's process exits, they do not wait. Use the same value on all members.
   election_timeout: 1s
-  # How often timeouts are checked, 5ms to 1s, and at most a third of election_timeout.
-  tick_interval: 50ms
-  # While eight or more writes are in progress, a write may wait this long to share a log entry with
-  # others, 0 to 20ms. A write sent to a follower may wait there and again on the leader. 0 gives the
-  # lowest latency, and uses more CPU.
-  commit_delay: 1ms
   # A starting node must contact every other voter before it votes or follows a leader, because its disk
   # may have been rolled back. After this time, at most 1d, it continues without the missing voters and
   # raises an alert. With 0, one unreachable voter blocks every node that restarts.
   # See docs/operations/rollback.md.
   rollback_timeout: 10s
-  # The size of a log segment file, 64 KiB to 1 GiB. Smaller segments free the disk in smaller steps.
-  log_segment_bytes: 16777216
   # How much applied log is kept for lagging members: up to 1 TiB, but never more than a quarter of the
   # disk. A member that is further behind gets a snapshot.
   log_retention_bytes: 1073741824
   # The same limit in entries, up to 1,000,000,000. 0: no limit.
   log_retention_entries: 2000000
-  # The log is written with direct I/O in 512-byte sectors if the disk supports that. Some disks with
-  # larger sectors do it slowly. If log syncs are slow, try true.
-  log_buffered_io: false
   # The highest total rate at which this node sends snapshots, 1 MiB to 4 GiB. 0: no fixed limit. In any
   # case the node slows down as client load rises, to 64 MiB/s. Set it if the network has less to spare.
   snapshot_bytes_per_second: 0
@@ -187,17 +176,6 @@ admin:
 
 # The database and its integrity checks.
 storage:
-  # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
-  # uses neither memory nor disk. Default: 1 TiB, or less, with a warning, if the address space is smaller.
-  # max_db_bytes: 1099511627776
-  # Applied changes are buffered in memory, and flushed in one transaction at this many entries, 16 to
-  # 1000000, or after 2s. Until then the Raft log makes them durable.
-  memtable_entries: 25000
-  # The buffered changes are also flushed at this size, 64 KiB to 4 GiB. The node uses up to twice this much memory.
-  memtable_bytes: 33554432
-  # The database index is updated in batches of this many entries, 16 to 10000000. Larger batches write
-  # less per change, but take 300 bytes of memory per entry and make startup slower.
-  index_buffer_entries: 200000
   # With less free space than this, on the disk or inside the database file, puts are rejected. Deletes,
   # compaction, and reads continue. 0 to 1 TiB (docs/operations/space.md).
   disk_reserve_bytes: 268435456
@@ -218,6 +196,31 @@ storage:
 log:
   level: info # the lowest level that is logged: debug, info, warn, or error
   format: logfmt # the format of each line: logfmt or json
+
+# Internal tuning, which few nodes need. Any minor release may change or remove these keys: see docs/compatibility.md.
+unstable:
+  # How often timeouts are checked, 5ms to 1s, and at most a third of raft.election_timeout.
+  tick_interval: 50ms
+  # While eight or more writes are in progress, a write may wait this long to share a log entry with
+  # others, 0 to 20ms. A write sent to a follower may wait there and again on the leader. 0 gives the
+  # lowest latency, and uses more CPU.
+  commit_delay: 1ms
+  # The size of a log segment file, 64 KiB to 1 GiB. Smaller segments free the disk in smaller steps.
+  log_segment_bytes: 16777216
+  # The log is written with direct I/O in 512-byte sectors if the disk supports that. Some disks with
+  # larger sectors do it slowly. If log syncs are slow, try true.
+  log_buffered_io: false
+  # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
+  # uses neither memory nor disk. Default: 1 TiB, or less, with a warning, if the address space is smaller.
+  # max_db_bytes: 1099511627776
+  # Applied changes are buffered in memory, and flushed in one transaction at this many entries, 16 to
+  # 1000000, or after 2s. Until then the Raft log makes them durable.
+  memtable_entries: 25000
+  # The buffered changes are also flushed at this size, 64 KiB to 4 GiB. The node uses up to twice this much memory.
+  memtable_bytes: 33554432
+  # The database index is updated in batches of this many entries, 16 to 10000000. Larger batches write
+  # less per change, but take 300 bytes of memory per entry and make startup slower.
+  index_buffer_entries: 200000
 
 # How this node reaches the backup targets of the policy. A target that needs none of these keys needs no entry.
 # backup:

@@ -41,7 +41,8 @@ def configuration(work, name, addresses):
         "client": {"listen": addresses[name]["client"], "threads": 1, "tls": dict(tls)},
         "peer": {"listen": addresses[name]["peer"], "tls": dict(tls)},
         "admin": {"listen": addresses[name]["admin"]},
-        "raft": {"election_timeout": "300ms", "log_segment_bytes": 1 << 20},
+        "raft": {"election_timeout": "300ms"},
+        "unstable": {"log_segment_bytes": 1 << 20},
         "storage": {"disk_reserve_bytes": 1 << 40 if name == "standby" else 1 << 20},
         "log": {"level": "warn"},
     }

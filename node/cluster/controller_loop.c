@@ -139,7 +139,7 @@ static void trim_log(const struct sr_controller_loop_options *options)
     const struct sr_config *config = options->config;
     int64_t free_bytes = sr_gauge_read(&sr_store_metrics(options->store)->disk_free_bytes);
     if ((uint64_t)free_bytes < config->storage.disk_reserve_bytes &&
-        sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->raft.log_segment_bytes) {
+        sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->unstable.log_segment_bytes) {
         (void)sr_consensus_truncate_log(options->consensus, sr_store_durable_index(options->store));
     }
 }

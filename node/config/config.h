@@ -93,10 +93,6 @@ struct sr_config {
         char *loopback_listen; /* a second listener, with plain HTTP; NULL: none */
     } admin;
     struct {
-        uint64_t max_db_bytes;
-        uint64_t memtable_entries;
-        uint64_t index_buffer_entries;
-        uint64_t memtable_bytes;
         uint64_t disk_reserve_bytes;
         uint64_t compression_min_bytes; /* 0: values are not compressed */
         uint64_t start_check_bytes;     /* 0: startup checks everything */
@@ -105,15 +101,21 @@ struct sr_config {
     } storage;
     struct {
         unsigned election_timeout_ms;
-        unsigned tick_interval_ms;
-        unsigned commit_delay_ms;
         unsigned rollback_timeout_ms; /* 0: wait forever */
-        uint64_t log_segment_bytes;
         uint64_t log_retention_bytes;
-        uint64_t log_retention_entries; /* 0: no limit */
-        bool log_buffered_io;
+        uint64_t log_retention_entries;     /* 0: no limit */
         uint64_t snapshot_bytes_per_second; /* 0: no limit */
     } raft;
+    struct {
+        uint64_t max_db_bytes;
+        uint64_t memtable_entries;
+        uint64_t index_buffer_entries;
+        uint64_t memtable_bytes;
+        unsigned tick_interval_ms;
+        unsigned commit_delay_ms;
+        uint64_t log_segment_bytes;
+        bool log_buffered_io;
+    } unstable; /* tuning, outside the compatibility promise */
     /* Only the names and the local settings: how this node reaches the policy's backup targets. */
     struct sr_config_target *target_access;
     unsigned target_access_count;

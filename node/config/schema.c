@@ -135,13 +135,9 @@ static const struct sr_config_key config_keys[] = {
     LIST("peer.address_overrides", peer.address_overrides, OF_STRUCT(sr_config_address_override, override_keys), 1, SR_MEMBERS_MAX),
 
     DURATION("raft.election_timeout", raft.election_timeout_ms, 150, MINUTE, SECOND),
-    DURATION("raft.tick_interval", raft.tick_interval_ms, 5, SECOND, 50),
-    DURATION("raft.commit_delay", raft.commit_delay_ms, 0, 20, 1),
     DURATION("raft.rollback_timeout", raft.rollback_timeout_ms, 0, DAY, SR_ROLLBACK_TIMEOUT_MS),
-    NUMBER("raft.log_segment_bytes", raft.log_segment_bytes, 64 * KIB, GIB, 16 * MIB),
     NUMBER("raft.log_retention_bytes", raft.log_retention_bytes, 0, TIB, GIB),
     NUMBER("raft.log_retention_entries", raft.log_retention_entries, 0, 1000000000, 2000000),
-    BOOLEAN("raft.log_buffered_io", raft.log_buffered_io),
     NUMBER("raft.snapshot_bytes_per_second", raft.snapshot_bytes_per_second, 0, 4 * GIB, 0, RELOAD),
 
     TEXT("admin.listen", admin.listen, .check = address),
@@ -149,10 +145,6 @@ static const struct sr_config_key config_keys[] = {
     OPTIONAL("admin.tls", admin.tls, OF_STRUCT(sr_config_tls, tls_keys), RELOAD),
     BOOLEAN("admin.unauthenticated_probes", admin.unauthenticated_probes),
 
-    NUMBER("storage.max_db_bytes", storage.max_db_bytes, 64 * MIB, 64 * TIB, 0),
-    NUMBER("storage.memtable_entries", storage.memtable_entries, 16, 1000000, SR_MEMTABLE_ENTRIES_MAX),
-    NUMBER("storage.memtable_bytes", storage.memtable_bytes, 64 * KIB, 4 * GIB, (uint64_t)SR_MEMTABLE_BYTES_MAX),
-    NUMBER("storage.index_buffer_entries", storage.index_buffer_entries, 16, 10000000, SR_INDEX_BUFFER_ENTRIES_MAX),
     NUMBER("storage.disk_reserve_bytes", storage.disk_reserve_bytes, 0, TIB, 256 * MIB),
     NUMBER("storage.compression_min_bytes", storage.compression_min_bytes, 0, 4 * MIB, 4096),
     NUMBER("storage.start_check_bytes", storage.start_check_bytes, 0, TIB, 64 * MIB),
@@ -163,6 +155,15 @@ static const struct sr_config_key config_keys[] = {
 
     CHOICE("log.level", log.level, log_levels, .fallback = SR_LOG_INFO, RELOAD),
     CHOICE("log.format", log.format, log_formats, RELOAD),
+
+    DURATION("unstable.tick_interval", unstable.tick_interval_ms, 5, SECOND, 50),
+    DURATION("unstable.commit_delay", unstable.commit_delay_ms, 0, 20, 1),
+    NUMBER("unstable.log_segment_bytes", unstable.log_segment_bytes, 64 * KIB, GIB, 16 * MIB),
+    BOOLEAN("unstable.log_buffered_io", unstable.log_buffered_io),
+    NUMBER("unstable.max_db_bytes", unstable.max_db_bytes, 64 * MIB, 64 * TIB, 0),
+    NUMBER("unstable.memtable_entries", unstable.memtable_entries, 16, 1000000, SR_MEMTABLE_ENTRIES_MAX),
+    NUMBER("unstable.memtable_bytes", unstable.memtable_bytes, 64 * KIB, 4 * GIB, (uint64_t)SR_MEMTABLE_BYTES_MAX),
+    NUMBER("unstable.index_buffer_entries", unstable.index_buffer_entries, 16, 10000000, SR_INDEX_BUFFER_ENTRIES_MAX),
     {0}};
 /* clang-format on */
 

@@ -162,10 +162,11 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         check_standbys(source, config, err) || check_ports(source, config, err)) {
         return SR_INVALID;
     }
-    if (config->raft.tick_interval_ms * 3 > config->raft.election_timeout_ms) {
-        return sr_config_reject(source, err, "raft.tick_interval",
+    if (config->unstable.tick_interval_ms * 3 > config->raft.election_timeout_ms) {
+        return sr_config_reject(source, err, "unstable.tick_interval",
                                 "%ums is more than a third of raft.election_timeout (%ums)",
-                                config->raft.tick_interval_ms, config->raft.election_timeout_ms);
+                                config->unstable.tick_interval_ms,
+                                config->raft.election_timeout_ms);
     }
     uint64_t rate = config->raft.snapshot_bytes_per_second;
     if (rate != 0 && rate < SR_SNAPSHOT_RATE_MIN) {

@@ -181,7 +181,7 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
                                                .keyring = create->dir.keyring,
                                                .cluster_id = create->dir.cluster_id,
                                                .member_id = create->dir.member_id,
-                                               .map_bytes = create->config->storage.max_db_bytes,
+                                               .map_bytes = create->config->unstable.max_db_bytes,
                                                .disk_reserve_bytes =
                                                    create->config->storage.disk_reserve_bytes};
 }
@@ -195,7 +195,7 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
                                        .keyring = create->dir.keyring,
                                        .cluster_id = create->dir.cluster_id,
                                        .member_id = create->dir.member_id,
-                                       .map_bytes = create->config->storage.max_db_bytes,
+                                       .map_bytes = create->config->unstable.max_db_bytes,
                                        /* Its writer has just checked all of it. */
                                        .check_bytes_max = create->config->storage.start_check_bytes,
                                        .must_exist = true};

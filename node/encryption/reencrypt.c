@@ -152,10 +152,10 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
         .cluster_id = reencrypt->dir->cluster_id,
         .member_id = reencrypt->dir->member_id,
         .must_exist = true,
-        .map_bytes = config->storage.max_db_bytes,
-        .memtable_entries_max = config->storage.memtable_entries,
+        .map_bytes = config->unstable.max_db_bytes,
+        .memtable_entries_max = config->unstable.memtable_entries,
         .memtable_bytes_max = TRANSACTION_BYTES,
-        .index_buffer_entries_max = config->storage.index_buffer_entries,
+        .index_buffer_entries_max = config->unstable.index_buffer_entries,
         .check_bytes_max = 1, /* the writer has checked all of it */
     };
     const struct sr_store_metrics *metrics = sr_store_metrics(reencrypt->store);

@@ -85,7 +85,7 @@ void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consen
         .member_id = dir->member_id,
         .keyring = dir->keyring,
         .store = snapshots->options.store,
-        .map_bytes = config->storage.max_db_bytes,
+        .map_bytes = config->unstable.max_db_bytes,
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .feature_level = snapshots->options.feature_level,
         .tls = &snapshots->options.tls,

@@ -25,7 +25,7 @@ def test_an_empty_list_opens_no_port(tools, sandbox):
 
 
 def test_large_numbers_get_no_exponent(tools, sandbox):
-    made = rendered(sandbox, "config", {"config": {"storage": {"max_db_bytes": 1 << 40}}})
+    made = rendered(sandbox, "config", {"config": {"unstable": {"max_db_bytes": 1 << 40}}})
     assert f"max_db_bytes: {1 << 40}" in made["data"]["n1.yaml"]
 
 

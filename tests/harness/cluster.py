@@ -23,6 +23,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
 STRONGROOMD = BUILD / "node" / "strongroomd"
 STRONGROOM = BUILD / "client" / "strongroom"
+UNSTABLE_KEYS = ("index_buffer_entries", "log_buffered_io", "log_segment_bytes", "memtable_bytes", "memtable_entries")
 
 # These only bound how long a failing test takes. A test has a deadline of its own only if that is its subject.
 WAIT_TIMEOUT_S = 60
@@ -184,6 +185,7 @@ class Node:
         master_key = self.master_key or {"file": self.master_key_path}
         # Tests fill logs and disks with repetitive values, and count on their size.
         storage = {"disk_reserve_bytes": 1 << 20, "compression_min_bytes": 0, **self.cluster.storage}
+        unstable = {key: storage.pop(key) for key in UNSTABLE_KEYS if key in storage}
         return {
             "name": self.name,
             "data_dir": self.data_dir,
@@ -199,6 +201,7 @@ class Node:
                      **{key: value for key, value in storage.items() if key.startswith("log_")}, **self.cluster.raft},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {key: value for key, value in storage.items() if not key.startswith("log_")},
+            **({"unstable": unstable} if unstable else {}),
             "erasure": {**({"subjects": self.subjects} if self.subjects else {}),
                         "grace_period": "7d" if self.grace_period_ms is None else f"{self.grace_period_ms}ms"},
             **({"backup": self.backup} if self.backup else {}),
@@ -321,7 +324,7 @@ class Cluster:
         self.has_started = False
         self.policy_changes = {}  # not applied yet, by dotted names; None: the default
         self.client = client or {}
-        self.storage = storage or {}  # keys of the storage section, and the log_* keys of the raft section
+        self.storage = storage or {}  # keys of the storage section, UNSTABLE_KEYS, and the log_* keys of the raft section
         self.auth = auth or {}
         self.network = network
         self.dir = pathlib.Path(directory)

@@ -231,7 +231,7 @@ static void open_world(struct world *world, const struct world_options *options)
         world->config.raft.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
         /* These runs have more members and threads. */
         world->clients.think_ns += world->clients.count * 60 * WORLD_MS;
-        world->config.raft.tick_interval_ms = 200;
+        world->config.unstable.tick_interval_ms = 200;
     }
     /* P1 does not cover the rollback of a sole voter, and the checks of forks cover none. */
     if (world_forks(world) || (options->regions != WORLD_ONE_REGION && world->count < 6)) {

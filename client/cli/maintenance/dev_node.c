@@ -244,7 +244,8 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
             "peer: {listen: '127.0.0.1:%3$d', tls: " TLS "}\n"
             "admin: {listen: '127.0.0.1:%4$d'}\n"
             "storage: {disk_reserve_bytes: 1048576}\n"
-            "raft: {election_timeout: 300ms, log_segment_bytes: 4194304, log_retention_bytes: 0}\n"
+            "raft: {election_timeout: 300ms, log_retention_bytes: 0}\n"
+            "unstable: {log_segment_bytes: 4194304}\n"
             "log: {level: error}\n",
             (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
             node->ports[DEV_ADMIN]);

@@ -266,7 +266,7 @@ def test_a_seal_works_with_a_hung_disk(one_node):
         pytest.skip(disk.missing() or "a sanitized build has no wiper")
     [node] = one_node.nodes
     with closing(disk.Disk(node.data_dir)) as volume, closing(one_node):
-        configure(node, {**SEALERS, "raft.log_segment_bytes": 1 << 20})
+        configure(node, {**SEALERS, "unstable.log_segment_bytes": 1 << 20})
         one_node.start()
         key = {"data": search.data_keys(node)[1]}
         assert search.in_memory(node.process.pid, key)

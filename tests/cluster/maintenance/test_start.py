@@ -39,7 +39,7 @@ def expect_exit(node, code, *texts):
     (lambda c: c.pop("data_dir"), "data_dir"),
     (lambda c: c["cluster"].update(members="n1"), "cluster.members"),
     (lambda c: c["cluster"]["members"][0].pop("zone"), "zone"),
-    (lambda c: c["raft"].update(log_buffered_io="nope"), "raft.log_buffered_io"),
+    (lambda c: c.update(unstable={"log_buffered_io": "nope"}), "unstable.log_buffered_io"),
 ], ids=["unknown", "unknown-nested", "not-a-number", "too-large", "negative", "not-a-level",
         "no-such-member", "missing", "not-a-list", "no-zone", "neither-true-nor-false"])
 def test_wrong_configuration(one_node, change, field):

@@ -18,7 +18,7 @@
 
 static uint64_t tick_ns(const struct world *world)
 {
-    return world->config.raft.tick_interval_ms * WORLD_MS;
+    return world->config.unstable.tick_interval_ms * WORLD_MS;
 }
 
 /* ---- Lifecycle ---- */

@@ -86,7 +86,7 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
         .joins = member->at >= world->membership.initial_members,
         .rollback_timeout_ms = world->config.raft.rollback_timeout_ms,
         .election_timeout_ms = world->config.raft.election_timeout_ms,
-        .commit_delay_ms = world->config.raft.commit_delay_ms,
+        .commit_delay_ms = world->config.unstable.commit_delay_ms,
         .log_state = *state,
         .promotion = sr_log_promotion(member->place.lineage->lineage),
         .is_detached = member->place.lineage->detached,

@@ -122,15 +122,15 @@ static void test_defaults(void **state)
     assert_int_equal(config->client.request_timeout_ms, SR_REQUEST_TIMEOUT_MS + 2000);
     assert_int_equal(config->client.drain_timeout_ms, 10000);
     assert_int_equal(config->raft.election_timeout_ms, 1000);
-    assert_int_equal(config->raft.tick_interval_ms, 50);
+    assert_int_equal(config->unstable.tick_interval_ms, 50);
     assert_string_equal(config->admin.listen, "127.0.0.1:2381");
     assert_null(config->admin.tls);
-    assert_int_equal(config->storage.max_db_bytes, 0);
-    assert_int_equal(config->storage.memtable_entries, SR_MEMTABLE_ENTRIES_MAX);
-    assert_int_equal(config->storage.memtable_bytes, SR_MEMTABLE_BYTES_MAX);
-    assert_int_equal(config->storage.index_buffer_entries, SR_INDEX_BUFFER_ENTRIES_MAX);
+    assert_int_equal(config->unstable.max_db_bytes, 0);
+    assert_int_equal(config->unstable.memtable_entries, SR_MEMTABLE_ENTRIES_MAX);
+    assert_int_equal(config->unstable.memtable_bytes, SR_MEMTABLE_BYTES_MAX);
+    assert_int_equal(config->unstable.index_buffer_entries, SR_INDEX_BUFFER_ENTRIES_MAX);
     assert_int_equal(config->storage.disk_reserve_bytes, 256 << 20);
-    assert_int_equal(config->raft.log_segment_bytes, 16 << 20);
+    assert_int_equal(config->unstable.log_segment_bytes, 16 << 20);
     assert_int_equal(config->raft.log_retention_bytes, 1 << 30);
     assert_int_equal(config->raft.log_retention_entries, 2000000);
     assert_int_equal(config->log.level, SR_LOG_INFO);
@@ -142,17 +142,18 @@ static void test_reads_overrides_of_defaults(void **state)
 {
     (void)state;
     struct sr_config *config =
-        load_edited(NULL, "raft: {election_timeout: 300ms, tick_interval: 25ms}\n"
+        load_edited(NULL, "raft: {election_timeout: 300ms}\n"
+                          "unstable: {tick_interval: 25ms, max_db_bytes: 1073741824}\n"
                           "admin:\n  listen: 10.0.0.2:2381\n"
                           "  tls: {certificate: /a/c, private_key: /a/k, ca: /a/ca}\n"
-                          "storage: {max_db_bytes: 1073741824, disk_reserve_bytes: 0}\n"
+                          "storage: {disk_reserve_bytes: 0}\n"
                           "log: {level: debug, format: json}\n");
     assert_int_equal(config->raft.election_timeout_ms, 300);
-    assert_int_equal(config->raft.tick_interval_ms, 25);
+    assert_int_equal(config->unstable.tick_interval_ms, 25);
     assert_int_equal(config->client.request_timeout_ms, SR_REQUEST_TIMEOUT_MS + 600);
     assert_string_equal(config->admin.listen, "10.0.0.2:2381");
     assert_string_equal(config->admin.tls->private_key, "/a/k");
-    assert_int_equal(config->storage.max_db_bytes, 1 << 30);
+    assert_int_equal(config->unstable.max_db_bytes, 1 << 30);
     assert_int_equal(config->storage.disk_reserve_bytes, 0);
     assert_int_equal(config->log.level, SR_LOG_DEBUG);
     assert_int_equal(config->log.format, SR_LOG_JSON);
@@ -304,34 +305,35 @@ static const struct wrong wrongs[] = {
     {NULL, "log: [debug]\n", "26: log: must be a mapping of fields"},
 
     /* Durations and times. */
-    {NULL, "raft: {tick_interval: 25}\n", "26: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft: {tick_interval: fast}\n", "26: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft: {tick_interval: -5ms}\n", "26: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft: {tick_interval: 4ms}\n", "26: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft: {tick_interval: 1s1ms}\n", "26: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft:\n  tick_interval:\n", "27: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft: {tick_interval: 4294967346ms}\n", "26: raft.tick_interval: " TICK_RULE},
-    {NULL, "raft:\n  election_timeout: 300ms\n  tick_interval: 101ms\n",
-     "28: raft.tick_interval: 101ms is more than a third of raft.election_timeout (300ms)"},
+    {NULL, "unstable: {tick_interval: 25}\n", "26: unstable.tick_interval: " TICK_RULE},
+    {NULL, "unstable: {tick_interval: fast}\n", "26: unstable.tick_interval: " TICK_RULE},
+    {NULL, "unstable: {tick_interval: -5ms}\n", "26: unstable.tick_interval: " TICK_RULE},
+    {NULL, "unstable: {tick_interval: 4ms}\n", "26: unstable.tick_interval: " TICK_RULE},
+    {NULL, "unstable: {tick_interval: 1s1ms}\n", "26: unstable.tick_interval: " TICK_RULE},
+    {NULL, "unstable:\n  tick_interval:\n", "27: unstable.tick_interval: " TICK_RULE},
+    {NULL, "unstable: {tick_interval: 4294967346ms}\n", "26: unstable.tick_interval: " TICK_RULE},
+    {NULL, "raft: {election_timeout: 300ms}\nunstable:\n  tick_interval: 101ms\n",
+     "28: unstable.tick_interval: 101ms is more than a third of raft.election_timeout (300ms)"},
     {"  name: records\n", "  name: records\n  clock_confirmed_at: 2030-01-31T08:00:00Z\n", NULL},
     {"  name: records\n", "  name: records\n  clock_confirmed_at: 1896076800000\n",
      "6: cluster.clock_confirmed_at: must be a time such as 2030-01-31T08:00:00Z"},
 
     /* Numbers. */
-    {NULL, "storage: {memtable_entries: 12k}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
-    {NULL, "storage: {memtable_entries: -50}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
-    {NULL, "storage: {memtable_entries: 0x100}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
-    {NULL, "storage: {memtable_entries: 0100}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
-    {NULL, "storage: {memtable_entries: 15}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
-    {NULL, "storage: {memtable_entries: 1000001}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
-    {NULL, "storage: {memtable_entries: 18446744073709551716}\n",
-     "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: 12k}\n", "26: unstable.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: -50}\n", "26: unstable.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: 0x100}\n", "26: unstable.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: 0100}\n", "26: unstable.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: 15}\n", "26: unstable.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: 1000001}\n",
+     "26: unstable.memtable_entries: " ENTRIES_RULE},
+    {NULL, "unstable: {memtable_entries: 18446744073709551716}\n",
+     "26: unstable.memtable_entries: " ENTRIES_RULE},
     {"  listen: 0.0.0.0:2379\n", "  listen: 0.0.0.0:2379\n  threads: 9\n",
      "19: client.threads: must be an integer from 0 to 8"},
     {"  listen: 0.0.0.0:2379\n", "  max_connections: 0\n  listen: 0.0.0.0:2379\n",
      "18: client.max_connections: must be an integer from 1 to 10000"},
-    {NULL, "storage:\n  max_db_bytes: 1\n",
-     "27: storage.max_db_bytes: must be an integer from 67108864 to 70368744177664"},
+    {NULL, "unstable:\n  max_db_bytes: 1\n",
+     "27: unstable.max_db_bytes: must be an integer from 67108864 to 70368744177664"},
     {NULL, "storage:\n  disk_reserve_bytes: no\n",
      "27: storage.disk_reserve_bytes: must be an integer from 0 to 1099511627776"},
     {NULL, "raft:\n  snapshot_bytes_per_second: 1048575\n",
@@ -659,10 +661,10 @@ static void test_documented_file(void **state)
         fail_msg("%s", err.text);
     }
     struct sr_config *defaults = load_text(good);
-    assert_memory_equal(&config->storage.memtable_entries, &defaults->storage.memtable_entries,
-                        sizeof(config->storage) - sizeof(config->storage.max_db_bytes));
+    assert_memory_equal(&config->storage, &defaults->storage, sizeof(config->storage));
+    assert_memory_equal(&config->unstable, &defaults->unstable, sizeof(config->unstable));
     assert_int_equal(config->raft.election_timeout_ms, defaults->raft.election_timeout_ms);
-    assert_int_equal(config->raft.tick_interval_ms, defaults->raft.tick_interval_ms);
+    assert_int_equal(config->unstable.tick_interval_ms, defaults->unstable.tick_interval_ms);
     assert_int_equal(config->client.threads, defaults->client.threads);
     assert_int_equal(config->client.max_connections, defaults->client.max_connections);
     assert_int_equal(config->client.request_timeout_ms, defaults->client.request_timeout_ms);
