@@ -25,9 +25,6 @@ struct sr_arena_block {
     _Alignas(16) uint8_t data[];
 };
 
-static _Thread_local unsigned fail_countdown;
-static _Thread_local int fail_happened;
-
 static void *check_allocated(void *memory, size_t size)
 {
     if (memory == NULL) {
@@ -78,41 +75,24 @@ char *sr_strdup(const char *text)
     return sr_memdup(text, strlen(text) + 1);
 }
 
-static int should_fail(void)
-{
-    if (fail_countdown == 0 || --fail_countdown > 0) {
-        return 0;
-    }
-    fail_happened = 1;
-    return 1;
-}
-
 void *sr_try_alloc(size_t size)
 {
-    return should_fail() ? NULL : malloc(size == 0 ? 1 : size);
+    return malloc(size == 0 ? 1 : size);
 }
 
 void *sr_try_zalloc(size_t size)
 {
-    return should_fail() ? NULL : calloc(1, size == 0 ? 1 : size);
+    return calloc(1, size == 0 ? 1 : size);
 }
 
 void *sr_try_realloc(void *memory, size_t size)
 {
-    return should_fail() ? NULL : realloc(memory, size == 0 ? 1 : size);
+    return realloc(memory, size == 0 ? 1 : size);
 }
 
 void sr_free(void *memory)
 {
     free(memory);
-}
-
-int sr_alloc_fail_nth(unsigned nth)
-{
-    int happened = fail_happened;
-    fail_happened = 0;
-    fail_countdown = nth;
-    return happened;
 }
 
 void sr_arena_init(struct sr_arena *arena, size_t limit_bytes)

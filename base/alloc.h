@@ -38,10 +38,6 @@ static inline void sr_free_auto(const void *variable)
     sr_free(memory);
 }
 
-/* For tests: makes this thread's @nth next sr_try_* call fail once (1: the next call; 0: none).
- * Returns whether an injected failure has occurred since the previous call. */
-int sr_alloc_fail_nth(unsigned nth);
-
 /* A bump allocator for small objects that live as long as one request and are freed together. */
 struct sr_arena {
     struct sr_arena_block *head;

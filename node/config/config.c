@@ -19,7 +19,6 @@
 #include "base/check.h"
 #include "node/config/schema.h"
 #include "node/config/validate.h"
-#include "proto/level.h"
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/name_cipher.h"
@@ -160,16 +159,11 @@ int sr_config_load_policy(const char *path, struct sr_policy *ret, struct sr_err
 }
 
 /* Sets the defaults that depend on other keys, or that the table cannot express. */
-static void derive_defaults(const struct sr_config_source *source, struct sr_config *config)
+static void derive_defaults(struct sr_config *config)
 {
     if (config->client.request_timeout_ms == 0) {
         config->client.request_timeout_ms =
             SR_REQUEST_TIMEOUT_MS + 2 * config->raft.election_timeout_ms;
-    }
-    /* Lets tests of rolling upgrades run this binary as if it were the next version. */
-    if (getenv("STRONGROOM_UNSAFE_TEST_NEXT_FEATURE_LEVEL") != NULL &&
-        sr_config_source_find(source, "cluster.max_feature_level") == NULL) {
-        config->cluster.max_feature_level = SR_FEATURE_LEVEL + 1;
     }
     config->policy = sr_policy_defaults();
 }
@@ -181,7 +175,7 @@ static int fill(const struct sr_config_source *source, const char *policy_path,
         sr_schema_fill(&sr_config_schema, source, config, err) != SR_OK) {
         return SR_INVALID;
     }
-    derive_defaults(source, config);
+    derive_defaults(config);
     if (config->admin.listen == NULL) {
         config->admin.listen = sr_strdup("127.0.0.1:2381");
     }
@@ -213,7 +207,7 @@ static int load_source(const struct sr_config_source *source, const char *policy
 void sr_config_set_defaults(struct sr_config *config)
 {
     sr_schema_set_defaults(&sr_config_schema, config);
-    derive_defaults(&(struct sr_config_source){0}, config);
+    derive_defaults(config);
 }
 
 void sr_config_free(struct sr_config *config)

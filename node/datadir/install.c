@@ -159,13 +159,6 @@ struct installation {
     struct sr_raftlog_state log_state;
 };
 
-static void step(const struct installation *installation)
-{
-    if (installation->options->step != NULL) {
-        installation->options->step(installation->options->arg);
-    }
-}
-
 /* The point of the new state, wherever it is. */
 static int read_point(struct installation *installation, const char *path, struct sr_err *err)
 {
@@ -195,25 +188,18 @@ static int swap(struct installation *installation, struct sr_err *err)
         SR_TRY(remove_dir(dir->state_path, err));
     } else {
         SR_TRY(remove_dir(paths->replaced, err));
-        step(installation);
         SR_TRY(move(dir->state_path, paths->replaced, err));
-        step(installation);
         SR_TRY(sr_file_sync_dir(dir->path, err));
-        step(installation);
     }
     SR_TRY(move(paths->staged, dir->state_path, err));
-    step(installation);
     SR_TRY(sr_file_sync_dir(dir->path, err));
-    SR_TRY(sr_file_sync_dir(paths->incoming, err));
-    step(installation);
-    return SR_OK;
+    return sr_file_sync_dir(paths->incoming, err);
 }
 
 /* Once everything else is durable, deletes the marker file and then the leftovers. */
 static int clean_up(struct installation *installation, struct sr_err *err)
 {
     SR_TRY(discard(installation->dir, &installation->paths, err));
-    step(installation);
     return remove_dir(installation->paths.replaced, err);
 }
 
@@ -232,13 +218,10 @@ static int activate(struct installation *installation, bool staged, struct sr_er
     }
     SR_TRY(
         sr_log_start_after(installation->log, &installation->log_state, &installation->point, err));
-    step(installation);
     sr_log(SR_LOG_INFO, "node", "snapshot installed",
            "index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64, installation->point.index,
            installation->point.term, installation->point.revision);
-    SR_TRY(clean_up(installation, err));
-    step(installation);
-    return SR_OK;
+    return clean_up(installation, err);
 }
 
 static int install(struct installation *installation, struct sr_err *err)

@@ -38,8 +38,6 @@ void sr_shred_subject_keys(const char *state_path);
 struct sr_install_options {
     struct sr_store_options store; /* dir is ignored */
     struct sr_raftlog_options log;
-    void (*step)(void *arg); /* tests: after each step; NULL: none */
-    void *arg;
 };
 
 /* Installs the complete snapshot in DIR/incoming, if there is one. Call it at every startup, before

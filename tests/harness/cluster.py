@@ -146,6 +146,7 @@ class Node:
         self.standby = standby  # the role in its configuration
         self.address = cluster.network.address(zone) if cluster.network else "127.0.0.1"
         self.prefix = cluster.network.prefix(zone) if cluster.network else []  # command prefix
+        self.program = None  # runs instead of STRONGROOMD
         self.environment = {}  # added to os.environ
         self.dir = cluster.dir / name
         self.dir.mkdir()
@@ -249,7 +250,7 @@ class Node:
         self.cluster.has_started = True
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*self.prefix, STRONGROOMD, "--config", self.config_path],
+                [*self.prefix, self.program or STRONGROOMD, "--config", self.config_path],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=stderr or log,
                 env={**os.environ, **self.environment})
 
@@ -284,7 +285,7 @@ class Node:
 
     def run_once(self, *arguments, config=None):
         """Runs strongroomd in the foreground. It is expected to exit immediately."""
-        return subprocess.run([STRONGROOMD, "--config", config or self.config_path, *arguments],
+        return subprocess.run([self.program or STRONGROOMD, "--config", config or self.config_path, *arguments],
                               capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
 
     def channel(self, **options):

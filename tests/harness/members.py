@@ -4,12 +4,12 @@
 import json
 import re
 
+from harness.cluster import BUILD
+
 
 def set_level(node, level):
     """Makes the node support feature level 1, or the test-only level 2, from its next start."""
-    name = "STRONGROOM_UNSAFE_TEST_NEXT_FEATURE_LEVEL"
-    others = {key: value for key, value in node.environment.items() if key != name}
-    node.environment = {1: others, 2: {**others, name: "1"}}[level]
+    node.program = {1: None, 2: BUILD / "tests/harness/programs/strongroomd_next"}[level]
 
 
 def feature_level(cluster, node):

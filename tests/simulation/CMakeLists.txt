@@ -15,12 +15,12 @@ add_library(simulation STATIC
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
 target_link_libraries(simulation PUBLIC sr_api sr_backups sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)
-# The simulator replaces these functions (member/wrap.h).
+# The simulator replaces these functions (tests/wrap.h).
 foreach(function sr_clock_monotonic_ns sr_clock_wall_ms getrandom sr_view_open
         sr_store_revision sr_lease_find sr_leases_find_expired sr_lineage_file_write sr_origins_add
         pthread_create pthread_setname_np pthread_join pthread_mutex_lock setpriority sr_background_thread sr_clock_wait
         sr_clock_boot_ms sr_clock_sleep sr_mailbox_wait sr_target_open_s3 sr_target_set_guard
-        sr_position_is_ahead)
+        sr_position_is_ahead sr_core_guard_enabled)
     target_link_options(simulation INTERFACE -Wl,--wrap=${function})
 endforeach()
 add_executable(simulate simulate.c)

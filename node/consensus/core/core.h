@@ -150,11 +150,10 @@ struct sr_core_options {
     struct sr_consensus_metrics *metrics;
     struct sr_store *store; /* holds the leases that the leader renews and expires; may be NULL */
     struct sr_core_env env;
-    uint32_t guards_off; /* tests only: enum sr_core_guard */
 };
 
-/* Guards against libraft defects and subtle protocol errors. Only tests disable them, one at a
- * time, to show that they detect the resulting failure. */
+/* Guards against libraft defects and subtle protocol errors. A node cannot disable them: see
+ * guards.c. */
 enum sr_core_guard {
     SR_GUARD_SPLIT_CHANGE = 1 << 0,        /* a configuration entry comes first in its message */
     SR_GUARD_VOTE_RESULT = 1 << 1,         /* vote results reach candidates only */
@@ -248,6 +247,6 @@ size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress ou
 void sr_core_snapshot_progress(struct sr_core *core, uint64_t member, uint64_t bytes,
                                uint64_t total);
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info);
-struct raft *sr_core_raft(struct sr_core *core); /* tests only */
+struct raft *sr_core_raft(struct sr_core *core);
 
 #endif

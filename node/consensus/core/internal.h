@@ -7,10 +7,7 @@
 
 #include "node/consensus/core/state.h"
 
-static inline bool sr_core_guard_enabled(const struct sr_core *core, enum sr_core_guard guard)
-{
-    return (core->options.guards_off & (uint32_t)guard) == 0;
-}
+bool sr_core_guard_enabled(const struct sr_core *core, enum sr_core_guard guard);
 
 static inline bool sr_core_is_leader(const struct sr_core *core)
 {

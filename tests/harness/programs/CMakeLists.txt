@@ -16,3 +16,7 @@ target_link_libraries(library_load PRIVATE strongroom_static sr_base)
 # Dumps everything that can be read with a disk and its master key.
 add_executable(dump_datadir dump_datadir.c)
 target_link_libraries(dump_datadir PRIVATE sr_datadir)
+# strongroomd with one more feature level.
+add_executable(strongroomd_next strongroomd_next.c)
+target_link_libraries(strongroomd_next PRIVATE sr_daemon)
+target_link_options(strongroomd_next PRIVATE LINKER:--wrap=sr_config_load)

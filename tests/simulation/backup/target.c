@@ -12,9 +12,9 @@
 #include "base/clock.h"
 #include "proto/lineage.h"
 #include "storage/backup/subject_keys.h"
-#include "tests/simulation/member/wrap.h"
 #include "tests/simulation/world.h"
 #include "tests/unit/storage/target/memory_target.h"
+#include "tests/wrap.h"
 
 struct connection {
     struct memory_target memory;

@@ -10,6 +10,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "node/consensus/core/state.h"
+#include "tests/wrap.h"
 
 uint64_t sim_random(struct sim *sim, uint64_t below)
 {
@@ -47,6 +49,12 @@ static uint32_t env_random(void *arg)
     return (uint32_t)sim_random(node->sim, (uint64_t)1 << 32);
 }
 
+WRAP(bool, sr_core_guard_enabled, (const struct sr_core *core, enum sr_core_guard guard))
+{
+    const struct sim_node *node = core->options.env.arg;
+    return (node->guards_off & (uint32_t)guard) == 0;
+}
+
 static void env_fail(void *arg, const struct sr_err *err)
 {
     struct sim_node *node = arg;
@@ -68,6 +76,7 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
     sim_state_restart(node);
     sim_members_read_log(node);
     node->failed = false;
+    node->guards_off = sim->guards_off | (sim->checks_rollback ? 0 : SR_GUARD_ROLLBACK);
     struct sr_core_options options = {
         .self = node->id,
         .members = ids,
@@ -88,7 +97,6 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
                 .is_up = sim_net_is_up,
                 .fail = env_fail,
                 .arg = node},
-        .guards_off = sim->guards_off | (sim->checks_rollback ? 0 : SR_GUARD_ROLLBACK),
     };
     sim_disk_env(&options.env);
     sim_state_env(&options.env);

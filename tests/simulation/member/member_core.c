@@ -4,7 +4,9 @@
  */
 #include "base/alloc.h"
 #include "node/consensus/core/log_start.h"
+#include "node/consensus/core/state.h"
 #include "tests/simulation/world.h"
+#include "tests/wrap.h"
 
 #define OWN_ORIGIN UINT64_C(0x0a11) /* of commands that no client loop proposes */
 #define EPOCH_MS   UINT64_C(1800000000000)
@@ -38,6 +40,12 @@ static uint32_t env_random(void *arg)
 {
     const struct member *member = arg;
     return (uint32_t)world_random(member->world, (uint64_t)1 << 32);
+}
+
+WRAP(bool, sr_core_guard_enabled, (const struct sr_core *core, enum sr_core_guard guard))
+{
+    const struct member *member = core->options.env.arg;
+    return (member->world->options.guards_off & (uint32_t)guard) == 0;
 }
 
 void member_fail(void *arg, const struct sr_err *err)
@@ -107,7 +115,6 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
                 .read_done = env_read_done,
                 .fail = member_fail,
                 .arg = member},
-        .guards_off = world->options.guards_off,
     };
     member_log_env(&options.env);
     member_state_env(&options.env);

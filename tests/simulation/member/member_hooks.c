@@ -10,8 +10,8 @@
 #include "node/failover/position.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lease/leases.h"
-#include "tests/simulation/member/wrap.h"
 #include "tests/simulation/world.h"
+#include "tests/wrap.h"
 
 static struct world *current_world;
 static struct member_loop *current_loop;

@@ -11,8 +11,8 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "tests/simulation/member/wrap.h"
 #include "tests/simulation/world.h"
+#include "tests/wrap.h"
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>

@@ -1,4 +1,5 @@
 strongroom_test(base_alloc test_alloc.c sr_base LABELS single-threaded)
+target_link_options(test_base_alloc PRIVATE LINKER:--wrap=malloc)
 strongroom_test(base_buf test_buf.c sr_base LABELS single-threaded)
 strongroom_test(base_err test_err.c sr_base LABELS single-threaded)
 strongroom_test(base_mailbox test_mailbox.c sr_base)

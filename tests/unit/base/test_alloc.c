@@ -1,12 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests arenas and allocation failure injection.
+ * Tests arenas.
  */
 #include "tests/unit/cmocka.h"
 
+#include <stdbool.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "tests/wrap.h"
+
+static bool fails_next;
+
+WRAP(void *, malloc, (size_t size))
+{
+    return SR_TAKE(fails_next) ? NULL : __real_malloc(size);
+}
 
 static void arena_allocations_are_aligned_and_limited(void **state)
 {
@@ -31,30 +40,14 @@ static void arena_allocations_are_aligned_and_limited(void **state)
     sr_arena_close(&arena);
 }
 
-static void an_injected_failure_fails_one_allocation(void **state)
-{
-    (void)state;
-    sr_alloc_fail_nth(2);
-    void *first = sr_try_alloc(10);
-    void *second = sr_try_alloc(10);
-    void *third = sr_try_alloc(10);
-    assert_non_null(first);
-    assert_null(second);
-    assert_non_null(third);
-    assert_int_equal(sr_alloc_fail_nth(0), 1);
-    assert_int_equal(sr_alloc_fail_nth(0), 0);
-    sr_free(first);
-    sr_free(third);
-}
-
 static void an_arena_survives_a_failed_block(void **state)
 {
     (void)state;
     struct sr_arena arena;
     sr_arena_init(&arena, 1 << 20);
-    sr_alloc_fail_nth(1);
+    fails_next = true;
     assert_null(sr_arena_alloc(&arena, 100));
-    assert_int_equal(sr_alloc_fail_nth(0), 1);
+    assert_false(fails_next);
     assert_non_null(sr_arena_alloc(&arena, 100));
     sr_arena_close(&arena);
 }
@@ -63,7 +56,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(arena_allocations_are_aligned_and_limited),
-        cmocka_unit_test(an_injected_failure_fails_one_allocation),
         cmocka_unit_test(an_arena_survives_a_failed_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
  * process one step later, until the installation completes.
  */
 #include "node/datadir/install.h"
+#include "tests/wrap.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -413,12 +414,39 @@ static void subject_keys_are_overwritten_before_their_state_is_removed(void **st
 
 /* ---- Killed ---- */
 
-static void count_down(void *arg)
+static int steps_left; /* until the process exits; 0: it does not */
+
+static int step(int result)
 {
-    int *left = arg;
-    if (--*left == 0) {
+    if (steps_left > 0 && --steps_left == 0) {
         _exit(42);
     }
+    return result;
+}
+
+WRAP(int, rename, (const char *from, const char *to))
+{
+    step(0);
+    return step(__real_rename(from, to));
+}
+
+WRAP(int, sr_file_sync_dir, (const char *path, struct sr_err *err))
+{
+    char marker[PATH_MAX + 16];
+    (void)snprintf(marker, sizeof(marker), "%s/complete", path);
+    /* Without its marker, incoming/ is left to the receiver, which this test does not run. */
+    if (strstr(path, "/incoming") != NULL && access(marker, F_OK) != 0) {
+        return __real_sr_file_sync_dir(path, err);
+    }
+    step(0);
+    return step(__real_sr_file_sync_dir(path, err));
+}
+
+WRAP(int, sr_log_start_after,
+     (struct sr_raftlog * log, const struct sr_raftlog_state *state,
+      const struct sr_store_point *point, struct sr_err *err))
+{
+    return step(__real_sr_log_start_after(log, state, point, err));
 }
 
 /* Installs the snapshot in a process that is killed after @steps. Returns whether it was killed. */
@@ -428,8 +456,7 @@ static bool install_killed(struct node *node, int steps)
     assert_true(child >= 0);
     if (child == 0) {
         struct sr_err err = {0};
-        node->options.step = count_down;
-        node->options.arg = &steps;
+        steps_left = steps;
         _exit(sr_install(&node->dir, &node->options, &err) == SR_OK ? 0 : 1);
     }
     int status = 0;

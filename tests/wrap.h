@@ -2,8 +2,8 @@
  *
  * Defines a function that replaces another at link time. CMakeLists.txt must list its name.
  */
-#ifndef SR_TESTS_SIMULATION_WRAP_H
-#define SR_TESTS_SIMULATION_WRAP_H
+#ifndef SR_TESTS_WRAP_H
+#define SR_TESTS_WRAP_H
 
 #define WRAP(type, name, parameters)                                                               \
     type __real_##name parameters;                                                                 \
