@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Collects /metrics from a temporary cluster on this machine.
 
-Some metrics have no series, and so no labels, in a plain cluster. This one therefore has a backup target, a standby,
-and an alarm.
+Some metrics have no series, and so no labels, in a plain cluster. This one therefore has a backup target and a standby.
 """
 
 import contextlib
@@ -17,7 +16,7 @@ import urllib.request
 import yaml
 
 TIMEOUT_S = 120
-AWAITED = ("alarm", "standby_lag_seconds", "peer_up", "restore_test_duration_seconds", "key_uses")
+AWAITED = ("standby_lag_seconds", "peer_up", "restore_test_duration_seconds", "key_overdue")
 
 
 def reserve_port(stack):
@@ -43,7 +42,7 @@ def configuration(work, name, addresses):
         "admin": {"listen": addresses[name]["admin"]},
         "raft": {"election_timeout": "300ms"},
         "unstable": {"log_segment_bytes": 1 << 20},
-        "storage": {"disk_reserve_bytes": 1 << 40 if name == "standby" else 1 << 20},
+        "storage": {"disk_reserve_bytes": 1 << 20},
         "log": {"level": "warn"},
     }
 

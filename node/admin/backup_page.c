@@ -148,19 +148,10 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
 #define METRICS(X)                                                                                 \
     X(LAST_SUCCESS, GAUGE, BOTH, "backup_last_success_timestamp_seconds",                          \
       "Time of the last successful backup; 0 if none.")                                            \
-    X(LAST_SIZE, GAUGE, BOTH, "backup_last_size_bytes", "Size of the last backup.")                \
-    X(LAST_DURATION, GAUGE, BOTH, "backup_last_duration_seconds", "Duration of the last backup.")  \
-    X(IN_PROGRESS, GAUGE, BOTH, "backup_in_progress", "Whether this node is running a backup.")    \
-    X(COMPLETED, COUNTER, BOTH, "backup_completed_total", "Backups completed by this node.")       \
-    X(UPLOADED, COUNTER, BOTH, "backup_uploaded_bytes_total", "Bytes uploaded by this node.")      \
-    X(TAKEOVERS, COUNTER, BOTH, "backup_takeovers_total",                                          \
-      "Backups taken over from members whose claim expired.")                                      \
     X(DETECTED, COUNTER, BOTH, "backup_missing_detected_total",                                    \
       "Times that this node found a backup missing from the target.")                              \
     X(LAG, GAUGE, INCREMENTAL, "backup_lag_seconds",                                               \
       "Age of the oldest write that is not backed up; 0 if none.")                                 \
-    X(LAG_REVISIONS, GAUGE, INCREMENTAL, "backup_lag_revisions", "Revisions not yet backed up.")   \
-    X(STORED, GAUGE, FULL, "backup_full_stored", "Full backups at the target.")                    \
     X(UNTESTED, GAUGE, FULL, "backup_full_untested",                                               \
       "Full backups that have not passed a restore test.")                                         \
     X(MISSING, GAUGE, FULL, "backup_full_missing",                                                 \
@@ -176,15 +167,7 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
     X(TEST_DURATION, GAUGE, FULL, "restore_test_duration_seconds",                                 \
       "Duration of the last successful restore test.")                                             \
     X(TEST_RESULT, GAUGE, TARGET, "restore_test_last_successful",                                  \
-      "Whether the last restore test succeeded.")                                                  \
-    X(TEST_IN_PROGRESS, GAUGE, TARGET, "restore_test_in_progress",                                 \
-      "Whether this node is running a restore test.")                                              \
-    X(TEST_SUCCESSES, COUNTER, TARGET, "restore_test_successes_total",                             \
-      "Successful restore tests on this node.")                                                    \
-    X(TEST_IMPORTED, COUNTER, TARGET, "restore_test_imported_total",                               \
-      "Restore test results that this node imported from other machines.")                         \
-    X(TEST_FETCHED, COUNTER, TARGET, "restore_test_fetched_bytes_total",                           \
-      "Bytes downloaded by restore tests on this node.")
+      "Whether the last restore test succeeded.")
 
 enum metric {
 #define X(id, kind, scope, name, help) id,
@@ -215,29 +198,15 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
                     enum scope scope, double ret[METRIC_COUNT])
 {
     const struct sr_backup_job_metrics *job = job_of(target, scope);
-    const struct sr_restore_test_metrics *tests = target->tests;
     const Strongroom__BackupChain *chain =
         sr_backup_chain(backup->catalog, target->name,
                         scope == INCREMENTAL ? SR_ARCHIVE_INCREMENTAL : SR_ARCHIVE_FULL);
-    const Strongroom__BackupEntry *newest =
-        scope == FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     const Strongroom__BackupEntry *passed = sr_backup_newest(backup->catalog, target->name, true);
     struct sr_backup_summary summary = sr_backup_summarize(backup->catalog, target->name);
     const Strongroom__BackupEntry *tested = summary.last_tested;
     ret[LAST_SUCCESS] = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
-    ret[LAST_SIZE] =
-        newest != NULL ? (double)newest->size : (double)sr_gauge_read(&job->last_bytes);
-    ret[LAST_DURATION] = newest != NULL && newest->finished_ms > newest->started_ms
-                             ? (double)(newest->finished_ms - newest->started_ms) / 1000
-                             : (double)sr_gauge_read(&job->last_duration_ms) / 1000;
-    ret[IN_PROGRESS] = (double)sr_gauge_read(&job->in_progress);
-    ret[COMPLETED] = (double)sr_counter_read(&job->completed);
-    ret[UPLOADED] = (double)sr_counter_read(&job->uploaded_bytes);
-    ret[TAKEOVERS] = (double)sr_counter_read(&job->takeovers);
     ret[DETECTED] = (double)sr_counter_read(&job->missing_detected);
     ret[LAG] = (double)sr_gauge_read(&job->lag_ms) / 1000;
-    ret[LAG_REVISIONS] = (double)sr_gauge_read(&job->lag_revisions);
-    ret[STORED] = summary.stored;
     ret[UNTESTED] = summary.untested;
     ret[MISSING] = summary.missing;
     ret[AUDIT_MISSING] =
@@ -249,10 +218,6 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
     ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;
     ret[TEST_DURATION] = passed == NULL ? -1 : (double)passed->test_duration_ms / 1000;
     ret[TEST_RESULT] = tested == NULL ? -1 : tested->test_passed != 0;
-    ret[TEST_IN_PROGRESS] = tests == NULL ? -1 : (double)sr_gauge_read(&tests->in_progress);
-    ret[TEST_SUCCESSES] = tests == NULL ? -1 : (double)sr_counter_read(&tests->passed);
-    ret[TEST_IMPORTED] = tests == NULL ? -1 : (double)sr_counter_read(&tests->imported);
-    ret[TEST_FETCHED] = tests == NULL ? -1 : (double)sr_counter_read(&tests->fetched_bytes);
 }
 
 /* @reason may be NULL. */
@@ -331,10 +296,6 @@ void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     if (open_view(node, &backup)) {
         put_metrics(&backup, page);
         put_failures(&backup, page);
-        sr_exposition_header(page, "backup_next_timestamp_seconds",
-                             "Time of the next scheduled full backup.", SR_FAMILY_GAUGE);
-        sr_exposition_real(page, "backup_next_timestamp_seconds", "",
-                           (double)backup.view.next_ms / 1000);
     }
     close_view(&backup);
 }

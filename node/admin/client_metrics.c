@@ -17,18 +17,11 @@ static const struct sr_family rpc_families[] = {
     RPC(GAUGE, open_calls, "client_open_calls", "Calls in progress."),
     RPC(GAUGE, arriving_bytes, "client_arriving_bytes",
         "Bytes of requests that are being received."),
-    RPC(GAUGE, served_bytes, "client_served_bytes", "Bytes of requests that are being served."),
-    RPC(GAUGE, read_bytes, "client_read_bytes", "Bytes of read requests that are being served."),
     RPC(GAUGE, response_bytes, "client_response_bytes", "Bytes of responses not yet sent."),
-    RPC(COUNTER, slow_aborts, "client_slow_aborts_total",
-        "Calls aborted because the client sent or read too slowly."),
-    RPC(COUNTER, accepted, "client_connections_accepted_total", "Connections accepted."),
     RPC(COUNTER, rejected, "client_connections_rejected_total",
         "Connections rejected by client.max_connections or for lack of file descriptors."),
     RPC(COUNTER, failed_handshakes, "client_handshakes_failed_total",
         "Connections closed before the TLS and HTTP handshakes completed."),
-    RPC(COUNTER, received_bytes, "client_received_bytes_total", "Bytes received from clients."),
-    RPC(COUNTER, sent_bytes, "client_sent_bytes_total", "Bytes sent to clients."),
 };
 
 /* The names that gRPC uses in its own metrics. */

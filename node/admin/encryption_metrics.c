@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Exports the age and usage of the encryption keys, and the progress of re-encryption.
+ * Exports which encryption keys are overdue for rotation.
  */
 #include <stdio.h>
 
@@ -8,20 +8,14 @@
 #include "node/admin/metrics_page.h"
 
 struct numbers {
-    struct sr_gauge created_s;
     struct sr_gauge overdue;
-    struct sr_gauge uses;
     char labels[24];
 };
 
 static const struct sr_family families[] = {
-    SR_FAMILY(GAUGE, struct numbers, created_s, "key_created_timestamp_seconds",
-              "Time when the active key took effect; 0 if unknown."),
     SR_FAMILY(
         GAUGE, struct numbers, overdue, "key_overdue",
         "Whether the active key exceeds its maximum age, or a previous data key is still in use."),
-    SR_FAMILY(GAUGE, struct numbers, uses, "key_uses",
-              "Records and log frames, or backups, encrypted with the active key."),
 };
 
 void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page)
@@ -29,7 +23,6 @@ void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *p
     struct numbers numbers[SR_KEY_KINDS] = {0};
     struct sr_series series[SR_KEY_KINDS];
     size_t count = 0;
-    unsigned percent = 100;
     if (node->list_keys == NULL) {
         return;
     }
@@ -37,21 +30,14 @@ void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *p
     for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
         struct numbers *own = &numbers[key->kind];
         if (key->state == NULL && key->kind != SR_RECOVERY_KEY) {
-            sr_gauge_set(&own->created_s, (int64_t)(key->created_ms / 1000));
             sr_gauge_set(&own->overdue, key->due_ms != 0 && key->due_ms < sr_clock_wall_ms());
-            sr_gauge_set(&own->uses, (int64_t)key->uses);
             (void)snprintf(own->labels, sizeof(own->labels), "kind=\"%s\"",
                            sr_key_kind_name(key->kind));
             series[count++] = (struct sr_series){own, own->labels};
         } else if (key->kind == SR_DATA_KEY) {
             sr_gauge_set(&own->overdue, 1);
-            percent = key->percent;
         }
     }
     sr_free(list);
     sr_exposition_families(page, families, sizeof(families) / sizeof(families[0]), series, count);
-    sr_exposition_header(page, "key_reencrypt_progress_ratio",
-                         "Fraction of the database re-encrypted with the active data key.",
-                         SR_FAMILY_GAUGE);
-    sr_exposition_real(page, "key_reencrypt_progress_ratio", "", percent / 100.0);
 }

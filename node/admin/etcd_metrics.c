@@ -17,8 +17,6 @@ static const struct sr_family store_families[] = {
     STORE(COUNTER, puts, "mvcc_put_total", "Keys put."),
     STORE(COUNTER, deletes, "mvcc_delete_total", "Keys deleted."),
     STORE(COUNTER, txns, "mvcc_txn_total", "Transactions applied."),
-    STORE(COUNTER, leases_granted, "debugging_lease_granted_total", "Leases granted."),
-    STORE(COUNTER, leases_revoked, "debugging_lease_revoked_total", "Leases revoked by clients."),
     STORE(COUNTER, leases_expired, "debugging_server_lease_expired_total", "Leases expired."),
     STORE(GAUGE, database_bytes, "mvcc_db_total_size_in_bytes", "Size of the database file."),
     STORE(GAUGE, in_use_bytes, "mvcc_db_total_size_in_use_in_bytes",
@@ -35,8 +33,6 @@ static const struct sr_family consensus_families[] = {
               "Proposals waiting to be committed."),
     CONSENSUS(COUNTER, proposals_failed, "server_proposals_failed_total",
               "Proposals rejected or lost in a leader change."),
-    CONSENSUS(COUNTER, leases_renewed, "debugging_lease_renewed_total",
-              "Leases renewed by this node as the leader."),
     CONSENSUS(COUNTER, read_rounds_failed, "server_read_indexes_failed_total",
               "Read index rounds that failed to confirm leadership."),
 };

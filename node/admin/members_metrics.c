@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Exports metrics about members, alarms, and Raft snapshot transfers.
+ * Exports metrics about members and Raft snapshot transfers.
  */
 #include <stdio.h>
 
@@ -25,20 +25,12 @@ static const struct sr_family sender_families[] = {
 };
 
 static const struct sr_family receiver_families[] = {
-    RECEIVER(GAUGE, receiving, "snapshot_receive_in_progress",
-             "Whether this node is receiving a snapshot."),
-    RECEIVER(GAUGE, progress_bytes, "snapshot_receive_progress_bytes",
-             "Bytes received of the current snapshot."),
-    RECEIVER(GAUGE, size_bytes, "snapshot_receive_size_bytes",
-             "Estimated size of the snapshot being received; 0 if none."),
     RECEIVER(COUNTER, received_bytes, "snapshot_received_bytes_total", "Snapshot bytes received."),
-    RECEIVER(COUNTER, snapshots_received, "snapshot_receives_total",
-             "Snapshots received and verified."),
     RECEIVER(COUNTER, failures, "snapshot_receive_failures_total",
              "Failed attempts to receive a snapshot."),
 };
 
-enum column { UP, CAUGHT_UP, ROLLED_BACK, LAG, SNAPSHOT_BYTES, SNAPSHOT_TOTAL };
+enum column { UP, CAUGHT_UP, LAG };
 
 static long long value_of(const struct sr_admin_members *view,
                           const struct sr_member_progress *progress, enum column column)
@@ -48,14 +40,8 @@ static long long value_of(const struct sr_admin_members *view,
         return progress->up;
     case CAUGHT_UP:
         return progress->caught_up;
-    case ROLLED_BACK:
-        return progress->rolled_back;
-    case LAG:
-        return sr_member_lag(view->progress, view->progress_count, progress);
-    case SNAPSHOT_BYTES:
-        return (long long)progress->snapshot_bytes;
     default:
-        return (long long)progress->snapshot_total;
+        return sr_member_lag(view->progress, view->progress_count, progress);
     }
 }
 
@@ -103,22 +89,6 @@ static void put_standby_lags(const struct sr_admin_members *view, struct sr_buf 
     }
 }
 
-static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
-{
-    const Strongroom__Membership *membership = view->membership;
-    sr_exposition_header(page, "alarm", "1 for each active alarm.", SR_FAMILY_GAUGE);
-    for (size_t i = 0; i < membership->n_alarms; i++) {
-        struct sr_buf labels = {0};
-        char id[17];
-        (void)snprintf(id, sizeof(id), "%016llx",
-                       (unsigned long long)membership->alarms[i]->member_id);
-        sr_labels_add(&labels, "id", id);
-        sr_labels_add(&labels, "alarm", sr_alarm_name((int)membership->alarms[i]->alarm));
-        sr_exposition_integer(page, "alarm", (const char *)labels.data, 1);
-        sr_buf_close(&labels);
-    }
-}
-
 static void put_one(struct sr_buf *page, const struct sr_family *families, size_t count,
                     const void *object)
 {
@@ -134,18 +104,9 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
     sr_admin_members_get(node, &view);
     put_column(&view, "member_up", "Whether the leader can reach this member.", UP, page);
     put_column(&view, "member_caught_up", "Whether this member has caught up.", CAUGHT_UP, page);
-    put_column(&view, "member_rolled_back",
-               "Whether this member was rolled back and cannot vote yet.", ROLLED_BACK, page);
     put_column(&view, "member_lag_entries", "Log entries by which this member lags the leader.",
                LAG, page);
-    put_column(&view, "member_snapshot_progress_bytes",
-               "Bytes that this member has received of a snapshot.", SNAPSHOT_BYTES, page);
-    put_column(&view, "member_snapshot_size_bytes",
-               "Estimated size of the snapshot being received; 0 if none.", SNAPSHOT_TOTAL, page);
     put_standby_lags(&view, page);
-    sr_exposition_single(page, "is_standby", "Whether this node is a standby.", SR_FAMILY_GAUGE,
-                         view.is_standby);
-    put_alarms(&view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);
     put_one(page, receiver_families, COUNT(receiver_families), node->snapshot_receiver);
     sr_admin_members_free(&view);

@@ -13,7 +13,6 @@
 #include "base/log.h"
 #include "node/admin/exposition.h"
 #include "proto/limits.h"
-#include "storage/mvcc/lease/leases.h"
 #include "storage/state/policy/policy_state.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
@@ -103,16 +102,6 @@ static void put_certificates(const struct sr_admin_options *node, struct sr_buf 
 
 static const struct sr_family consensus_families[] = {
     CONSENSUS(COUNTER, leader_changes, "leader_changes_total", "Leader changes seen."),
-    CONSENSUS(GAUGE, proposals_waiting, "proposals_pending", "Proposals waiting to be committed."),
-    CONSENSUS(COUNTER, proposals_committed, "proposals_committed_total", "Proposals committed."),
-    CONSENSUS(COUNTER, proposals_failed, "proposals_failed_total",
-              "Proposals rejected or lost in a leader change."),
-    CONSENSUS(COUNTER, read_rounds, "read_rounds_total",
-              "Read index rounds; each confirms leadership for a batch of reads."),
-    CONSENSUS(COUNTER, leases_renewed, "leases_renewed_total",
-              "Leases that this node has renewed as leader."),
-    CONSENSUS(COUNTER, read_rounds_failed, "read_rounds_failed_total",
-              "Read index rounds that failed to confirm leadership."),
     CONSENSUS(COUNTER, followers_beyond_log, "followers_beyond_log_total",
               "Followers that needed a snapshot because the log was truncated."),
     CONSENSUS(
@@ -120,8 +109,6 @@ static const struct sr_family consensus_families[] = {
         "Times that too much log was retained for a follower, which then needs a new snapshot."),
     CONSENSUS(COUNTER, log_conflicts, "raft_log_conflicts_total",
               "Conflicts with another member about a committed entry; see this node's log."),
-    CONSENSUS(COUNTER, membership_changes, "membership_changes_total",
-              "Raft configuration changes made by this node as leader."),
     CONSENSUS(COUNTER, rollbacks_detected, "rollbacks_detected_total",
               "Data directory rollbacks detected on this node (decision 0025)."),
     CONSENSUS(COUNTER, rollback_timeouts, "rollback_check_timeouts_total",
@@ -151,9 +138,6 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
         {"startup_unverified",
          "Whether the rollback check at startup still restricts this node's vote.",
          info.is_unverified},
-        {"term", "Current Raft term.", info.term},
-        {"last_index", "Last index in the Raft log.", info.last_index},
-        {"commit_index", "Last index known to be committed.", info.commit_index},
         {"applied_index", "Last index applied to the state.", info.applied_index},
         {"raft_log_stall_seconds",
          "How long the pending Raft log write has been waiting for the disk.",
@@ -172,8 +156,6 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
 #define LOG(kind, member, name, help) SR_FAMILY(kind, struct sr_raftlog_metrics, member, name, help)
 
 static const struct sr_family log_families[] = {
-    LOG(COUNTER, bytes_written, "raft_log_written_bytes_total", "Bytes written to the Raft log."),
-    LOG(COUNTER, syncs, "raft_log_syncs_total", "Raft log syncs; each covers a batch of entries."),
     LOG(HISTOGRAM, sync_duration, "raft_log_fsync_duration_seconds",
         "Duration of a Raft log write, including fsync."),
 };
@@ -191,29 +173,13 @@ static void put_log(const struct sr_admin_options *node, struct sr_buf *page)
 
 static const struct sr_family store_families[] = {
     STORE(COUNTER, puts, "puts_total", "Keys put."),
-    STORE(COUNTER, deletes, "deletes_total", "Keys deleted."),
-    STORE(COUNTER, txns, "txns_total", "Transactions applied."),
-    STORE(COUNTER, leases_granted, "leases_granted_total", "Leases granted."),
-    STORE(COUNTER, leases_revoked, "leases_revoked_total", "Leases revoked by clients."),
-    STORE(COUNTER, leases_expired, "leases_expired_total", "Leases expired."),
-    STORE(GAUGE, subjects, "subjects", "Subjects that have a key."),
-    STORE(GAUGE, subjects_bytes, "subject_keys_bytes", "Memory used by subject keys."),
     STORE(COUNTER, erasure_requests, "erasure_requests_total", "Erasures requested."),
-    STORE(GAUGE, hidden_subjects, "hidden_subjects",
-          "Subjects whose erasure is in its grace period."),
     STORE(GAUGE, erasures_pending, "erasures_pending", "Erasures that are not complete."),
     STORE(GAUGE, erasure_problems, "erasure_blocked_targets",
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, subject_decrypt_failures, "subject_decrypt_failures_total",
           "Values that failed to decrypt or decompress although they were not erased."),
-    STORE(COUNTER, apply_skipped, "apply_skipped_total",
-          "Log entries skipped because they held no valid command."),
     STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Time to apply one log entry."),
-    STORE(HISTOGRAM, flush_duration, "db_flush_duration_seconds",
-          "Duration of a flush transaction, including its commit."),
-    STORE(HISTOGRAM, commit_duration, "db_commit_duration_seconds",
-          "Duration of a database commit, including fsync."),
-    STORE(COUNTER, flushed_entries, "db_flushed_entries_total", "Key versions flushed to disk."),
     STORE(COUNTER, scrub_bytes, "scrub_read_bytes_total", "Bytes checked by the scrub."),
     STORE(GAUGE, scrub_completed_s, "scrub_completed_timestamp_seconds",
           "Time of the last scrub that completed without finding corruption; 0 if none."),
@@ -224,17 +190,10 @@ static const struct sr_family store_families[] = {
           "Size of the database file, excluding free pages."),
     STORE(GAUGE, limit_bytes, "db_limit_bytes",
           "Size in use above which puts are rejected, because of the disk or the quota."),
-    STORE(GAUGE, keys, "db_index_entries", "Index entries, one per version of each key."),
-    STORE(GAUGE, memtable_entries, "memtable_entries", "Key versions not yet flushed."),
-    STORE(GAUGE, memtable_bytes, "memtable_bytes", "Memory used by key versions not yet flushed."),
-    STORE(GAUGE, unindexed_entries, "db_unindexed_entries",
-          "Key versions in the database that are not yet indexed."),
     STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
-    STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last audit log entry."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
     STORE(GAUGE, audit_budget_bytes, "audit_budget_bytes",
           "Size of the audit log above which audited reads are throttled."),
-    STORE(GAUGE, open_views, "open_read_views", "Open read views."),
 };
 
 static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
@@ -270,12 +229,8 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
                          SR_FAMILY_GAUGE, sr_store_compacted_to(store));
     sr_exposition_single(page, "durable_index", "Last index that is durable in the database.",
                          SR_FAMILY_GAUGE, (long long)sr_store_durable_index(store));
-    sr_exposition_single(page, "leases", "Current number of leases.", SR_FAMILY_GAUGE,
-                         (long long)sr_lease_count(store));
     sr_exposition_single(page, "has_space", "Whether there is enough space to accept puts.",
                          SR_FAMILY_GAUGE, sr_store_has_space(store));
-    sr_exposition_single(page, "store_failed", "Whether the store has failed and stopped serving.",
-                         SR_FAMILY_GAUGE, sr_store_failure(store, NULL) != SR_OK);
     sr_exposition_header(page, "scrub_progress_ratio", "Progress of the current scrub; 1 if idle.",
                          SR_FAMILY_GAUGE);
     sr_exposition_real(page, "scrub_progress_ratio", "",
@@ -291,12 +246,6 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
 static const struct sr_family watch_families[] = {
     WATCH(GAUGE, streams, "watch_streams", "Open watch streams."),
     WATCH(GAUGE, watchers, "watchers", "Watchers on all streams."),
-    WATCH(GAUGE, slow, "watchers_slow",
-          "Watchers that are catching up or blocked by a slow client."),
-    WATCH(COUNTER, events, "watch_events_total", "Events sent to watchers."),
-    WATCH(COUNTER, messages, "watch_messages_total", "Watch responses sent with events."),
-    WATCH(COUNTER, history_batches, "watch_history_batches_total",
-          "Batches of past events read for watchers that are catching up."),
     WATCH(COUNTER, canceled, "watchers_canceled_total",
           "Watchers canceled by the node, usually because their revision was compacted."),
 };
@@ -307,17 +256,6 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
 {
     struct sr_cluster_overview overview;
     node->overview(node->arg, &overview);
-    sr_exposition_single(page, "cluster_epoch", "Number of membership updates.", SR_FAMILY_GAUGE,
-                         (long long)overview.epoch);
-    sr_exposition_single(page, "cluster_feature_level",
-                         "Lowest feature level of the members; 0 until all have reported.",
-                         SR_FAMILY_GAUGE, overview.feature_level);
-    sr_exposition_single(page, "cluster_members", "Members of the cluster.", SR_FAMILY_GAUGE,
-                         (long long)overview.members);
-    sr_exposition_single(page, "cluster_voters", "Voters, as last reported by the leader.",
-                         SR_FAMILY_GAUGE, (long long)overview.voters);
-    sr_exposition_single(page, "cluster_healthy_voters", "Voters that are up and caught up.",
-                         SR_FAMILY_GAUGE, (long long)overview.healthy_voters);
     sr_exposition_single(
         page, "cluster_zones_survivable",
         "Zone failures that the cluster can tolerate; -1 if unknown or quorum is lost.",
@@ -327,9 +265,6 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
                           (long long)overview.alarms_no_space);
     sr_exposition_integer(page, "cluster_alarms", "alarm=\"CORRUPT\"",
                           (long long)overview.alarms_corrupt);
-    sr_exposition_single(page, "quarantined",
-                         "Whether this node stopped serving because its state diverged.",
-                         SR_FAMILY_GAUGE, overview.quarantined);
     sr_exposition_single(page, "consistency_check_passed_total",
                          "Consistency checks led by this node in which all members agreed.",
                          SR_FAMILY_COUNTER, (long long)overview.controller.checks);
@@ -339,9 +274,6 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
     sr_exposition_single(page, "consistency_check_inconclusive_total",
                          "Consistency checks with a mismatch but no majority.", SR_FAMILY_COUNTER,
                          (long long)overview.controller.inconclusive);
-    sr_exposition_single(page, "leader_transfers_total",
-                         "Leadership transfers from this node to a preferred zone.",
-                         SR_FAMILY_COUNTER, (long long)overview.controller.transfers);
 }
 
 /* ---- Peers ---- */
@@ -350,10 +282,6 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
 
 static const struct sr_family peer_families[] = {
     PEER(GAUGE, up, "peer_up", "Whether this node can send to the member."),
-    PEER(GAUGE, feature_level, "peer_feature_level",
-         "Feature level that this member last reported; 0 if none."),
-    PEER(COUNTER, sent_bytes, "peer_sent_bytes_total", "Bytes sent to this member."),
-    PEER(COUNTER, received_bytes, "peer_received_bytes_total", "Bytes received from this member."),
     PEER(COUNTER, dropped_messages, "peer_dropped_messages_total",
          "Messages dropped because the connection was down or its queue was full."),
     PEER(COUNTER, rejected_links, "peer_rejected_links_total",

@@ -16,7 +16,7 @@
 
 /* Fields of /proc/self/stat (proc(5)), counted from after the process name, which may contain
  * spaces and parentheses. */
-enum { STAT_THREADS = 17, STAT_START = 19, STAT_RSS = 21, STAT_FIELDS = 22 };
+enum { STAT_START = 19, STAT_RSS = 21, STAT_FIELDS = 22 };
 
 static size_t read_stat(long long fields[STAT_FIELDS])
 {
@@ -96,8 +96,6 @@ static void put_stat(struct sr_buf *page)
     }
     sr_exposition_single(page, "process_resident_memory_bytes", "Resident memory size.",
                          SR_FAMILY_GAUGE, fields[STAT_RSS] * sysconf(_SC_PAGESIZE));
-    sr_exposition_single(page, "process_threads", "Threads.", SR_FAMILY_GAUGE,
-                         fields[STAT_THREADS]);
     sr_exposition_header(page, "process_start_time_seconds", "Start time of the process.",
                          SR_FAMILY_GAUGE);
     sr_exposition_integer(page, "process_start_time_seconds", "",

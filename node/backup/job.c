@@ -278,8 +278,6 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
 
 void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
-    sr_gauge_set(&job->metrics.last_success_ms,
-                 (int64_t)chain_end(catalog, job->config->name, job->kind));
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         measure_lag(job, catalog);
     }

@@ -257,8 +257,6 @@ static void record_success(struct sr_backup_job *job, const struct sr_backup *ba
 {
     uint64_t duration_ms = backup->finished_ms - backup->started_ms;
     sr_count(&job->metrics.completed, 1);
-    sr_count(&job->metrics.uploaded_bytes, backup->info.bytes);
-    sr_gauge_set(&job->metrics.last_bytes, (int64_t)backup->info.bytes);
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
     job->consecutive_failures = 0;
     atomic_store(&job->compacted, false);

@@ -56,20 +56,16 @@ const char *sr_restore_test_reason_text(enum sr_restore_test_reason reason);
 
 struct sr_backup_job_metrics {
     struct sr_counter completed; /* by this node */
-    struct sr_counter uploaded_bytes;
     struct sr_counter failed[SR_BACKUP_JOB_REASON_COUNT];
     struct sr_counter takeovers;        /* claims of members that stopped renewing them */
     struct sr_counter missing_detected; /* times that this node did not find a backup */
-    struct sr_counter pruned;           /* archives removed */
     struct sr_gauge in_progress;        /* 0 or 1 */
-    struct sr_gauge last_bytes;         /* of the last backup by this node */
     struct sr_gauge last_duration_ms;
     /* From the backup catalog, so equal on all nodes. */
-    struct sr_gauge last_success_ms; /* since 1970; 0: never */
-    struct sr_gauge lag_ms;          /* incremental: age of the oldest change that is not backed up;
-                                      * -1: there is no full backup yet */
-    struct sr_gauge lag_revisions;   /* likewise */
-    atomic_ullong progress_bytes;    /* of the backup that is running */
+    struct sr_gauge lag_ms;        /* incremental: age of the oldest change that is not backed up;
+                                    * -1: there is no full backup yet */
+    struct sr_gauge lag_revisions; /* likewise */
+    atomic_ullong progress_bytes;  /* of the backup that is running */
 };
 
 /* The result of this node's last check of the audit segments at a target. */

@@ -58,9 +58,7 @@ static bool remove_object(struct prune *prune, const char *name)
 {
     struct sr_err err = {0};
     int status = sr_target_remove(prune->job->target, name, &err);
-    if (status == SR_OK) {
-        sr_count(&prune->job->metrics.pruned, 1);
-    } else if (status != SR_NOT_FOUND) {
+    if (status != SR_OK && status != SR_NOT_FOUND) {
         sr_log(SR_LOG_WARN, "backup", "failed to delete backup object; ignoring",
                "target=%s reason=\"%s\"", prune->job->config->name, err.text);
         prune->is_denied = true;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts members and alarms in the membership, and voters in the leader's progress report.
+ * Counts the membership's alarms, and the zone failures that the healthy voters can tolerate.
  */
 #include "node/cluster/overview.h"
 
@@ -13,9 +13,9 @@ static const char *zone_of(const Strongroom__Membership *membership, uint64_t id
     return member != NULL ? member->zone : ""; /* it is being removed */
 }
 
-static void count_voters(const Strongroom__Membership *membership,
-                         const struct sr_member_progress *progress, size_t count,
-                         struct sr_cluster_overview *ret)
+static void count_zones(const Strongroom__Membership *membership,
+                        const struct sr_member_progress *progress, size_t count,
+                        struct sr_cluster_overview *ret)
 {
     struct sr_zone_member members[SR_MEMBERS_MAX];
     for (size_t i = 0; i < count; i++) {
@@ -24,8 +24,6 @@ static void count_voters(const Strongroom__Membership *membership,
                                              .zone = zone_of(membership, progress[i].id),
                                              .voter = progress[i].role == SR_ROLE_VOTER,
                                              .healthy = progress[i].up && progress[i].caught_up};
-        ret->voters += members[i].voter;
-        ret->healthy_voters += members[i].voter && members[i].healthy;
     }
     ret->zones_survivable = sr_zones_survivable(members, count);
 }
@@ -39,8 +37,6 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
     sr_controller_counts(controller, &ret->controller);
     ret->quarantined = (sr_store_alarms(store) & SR_ALARM_CORRUPT_HERE) != 0;
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
-    ret->epoch = membership->epoch;
-    ret->members = membership->n_members;
     for (size_t i = 0; i < membership->n_alarms; i++) {
         bool corrupt = membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
         ret->alarms_corrupt += corrupt;
@@ -50,6 +46,6 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
         ret->standby_alarms_no_space += !corrupt && is_standby;
     }
     if (membership->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
-        count_voters(membership, progress, progress_count, ret);
+        count_zones(membership, progress, progress_count, ret);
     }
 }

@@ -8,12 +8,8 @@
 #include "node/cluster/controller.h"
 
 struct sr_cluster_overview {
-    uint64_t epoch; /* of the membership; 0: there is none yet */
     unsigned feature_level;
-    size_t members;
-    size_t voters;         /* in libraft's configuration, as last reported by the leader */
-    size_t healthy_voters; /* of them: up and caught up */
-    int zones_survivable;  /* see zones.h; also -1 without a recent progress report */
+    int zones_survivable; /* see zones.h; also -1 without a recent progress report */
     size_t alarms_no_space;
     size_t alarms_corrupt;
     size_t standby_alarms_no_space; /* those of standbys, which affect no other member */

@@ -367,11 +367,9 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
         if (error != SR_API_NONE) {
             rpc_call_reject(call, sr_api_error_code(error), sr_api_error_text(error));
         } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_timed_out(call, now_ns)) {
-            sr_count(&metrics_of(call)->slow_aborts, 1);
             rpc_call_reject(call, SR_GRPC_UNAVAILABLE,
                             "strongroom: request sent too slowly; it had no effect");
         } else if (is_response_too_slow(call, now_ns)) {
-            sr_count(&metrics_of(call)->slow_aborts, 1);
             rpc_loop_log_client(connection->loop, "connection closed", address,
                                 "client reads responses too slowly under memory pressure");
             rpc_connection_close(connection, true);

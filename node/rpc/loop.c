@@ -119,7 +119,6 @@ static void assign_connection(struct rpc_acceptor *acceptor, int fd)
         return;
     }
     sr_gauge_add(&rpc->metrics.connections, 1);
-    sr_count(&rpc->metrics.accepted, 1);
     struct rpc_control *message = sr_zalloc(sizeof(*message));
     message->kind = RPC_CONTROL_ACCEPT;
     message->fd = fd;

@@ -142,7 +142,6 @@ struct sr_rpc_method_metrics {
 struct sr_rpc_metrics {
     struct sr_gauge connections;
     struct sr_gauge open_calls;
-    struct sr_counter accepted;
     struct sr_counter rejected; /* over the limit, or out of file descriptors */
     struct sr_counter failed_handshakes;
     struct sr_gauge call_bytes;     /* open calls, without their messages */
@@ -150,7 +149,6 @@ struct sr_rpc_metrics {
     struct sr_gauge served_bytes;   /* dispatched requests, except reads */
     struct sr_gauge read_bytes;     /* dispatched reads, which may take long */
     struct sr_gauge response_bytes; /* responses being built or sent */
-    struct sr_counter slow_aborts;  /* calls aborted because the client was too slow */
     struct sr_counter received_bytes;
     struct sr_counter sent_bytes;
     struct sr_rpc_method_metrics methods[SR_RPC_METHODS_MAX];

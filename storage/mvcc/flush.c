@@ -158,8 +158,6 @@ static void finish_flush(struct flush *flush)
     if (memtable == NULL) {
         return;
     }
-    sr_count(&store->metrics.flushed_entries,
-             atomic_load_explicit(&memtable->entries, memory_order_relaxed));
     sr_requests_release(memtable->dedup);
     memtable->dedup = NULL;
     sr_lease_changes_free(memtable->leases);
@@ -241,7 +239,6 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
                           .compaction = store->compaction,
                           .index_buffer = store->index_buffer,
                           .events_max = events_max};
-    uint64_t start_ns = sr_clock_monotonic_ns();
     int64_t limit;
     int status = SR_OK;
 
@@ -267,7 +264,6 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
     if (status == SR_OK) {
         finish_flush(&flush);
     }
-    sr_histogram_observe(&store->metrics.flush_duration, sr_clock_monotonic_ns() - start_ns);
     return status;
 }
 

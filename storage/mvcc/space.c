@@ -45,8 +45,6 @@ static void refresh_sizes(struct sr_store *store)
             continue;
         }
         store->idx_leaves = stat.ms_leaf_pages;
-        sr_gauge_set(&store->metrics.unindexed_entries,
-                     (int64_t)sr_index_buffer_count(&store->index_buffer));
         sr_gauge_set(&store->metrics.keys,
                      (int64_t)(stat.ms_entries - lmdb->digests.sums[SR_DIGEST_LINK_COUNT] +
                                sr_index_buffer_count(&store->index_buffer)));

@@ -16,7 +16,7 @@
 
 static size_t entries_of(const struct sr_memtable *memtable)
 {
-    return memtable == NULL ? 0 : atomic_load_explicit(&memtable->entries, memory_order_relaxed);
+    return atomic_load_explicit(&memtable->entries, memory_order_relaxed);
 }
 
 /* During a compaction, flushes are slower and wait for its batches. A memtable is then frozen from
@@ -25,7 +25,7 @@ static size_t entries_of(const struct sr_memtable *memtable)
 
 static size_t bytes_of(const struct sr_memtable *memtable)
 {
-    return memtable == NULL ? 0 : atomic_load_explicit(&memtable->bytes, memory_order_relaxed);
+    return atomic_load_explicit(&memtable->bytes, memory_order_relaxed);
 }
 
 void sr_store_publish(struct sr_store *store, uint64_t index)
@@ -39,10 +39,6 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;
     sr_system_records_publish(store);
-    sr_gauge_set(&store->metrics.memtable_entries,
-                 (int64_t)(entries_of(store->active) + entries_of(store->frozen)));
-    sr_gauge_set(&store->metrics.memtable_bytes,
-                 (int64_t)(bytes_of(store->active) + bytes_of(store->frozen)));
     pthread_mutex_unlock(&store->mutex);
 }
 

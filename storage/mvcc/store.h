@@ -173,33 +173,23 @@ static inline void sr_store_notifier_arm(struct sr_store_notifier *notifier)
 
 struct sr_store_metrics {
     struct sr_histogram apply_duration;  /* per batch */
-    struct sr_histogram flush_duration;  /* per transaction, including its commit */
-    struct sr_histogram commit_duration; /* the commit alone */
+    struct sr_histogram commit_duration; /* per LMDB transaction */
     struct sr_counter puts;
     struct sr_counter deletes;
     struct sr_counter txns;
-    struct sr_counter leases_granted;
-    struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
     struct sr_counter apply_skipped; /* not a valid command in any version */
     struct sr_counter
         subject_decrypt_failures; /* values that fail to decrypt but were not erased */
-    struct sr_counter flushed_entries;
     struct sr_counter scrub_bytes;
     struct sr_gauge scrub_percent;     /* of the current pass; 100 if none is running */
     struct sr_gauge scrub_completed_s; /* Unix time of the last completed pass; 0: never */
     struct sr_gauge audit_bytes;       /* of the audit log in LMDB */
-    struct sr_gauge audit_entries;     /* this and the next two: sr_audit_update_metrics */
-    struct sr_gauge audit_enabled;
-    struct sr_gauge subjects, subjects_bytes; /* subjects with a key; their memory */
+    struct sr_gauge audit_enabled;     /* set by sr_audit_update_metrics */
     struct sr_counter erasure_requests;
     struct sr_gauge hidden_subjects;
     struct sr_gauge erasures_pending;
-    struct sr_gauge erasure_problems; /* backup targets with a problem */
-    struct sr_gauge open_views;
-    struct sr_gauge memtable_entries; /* active and frozen */
-    struct sr_gauge memtable_bytes;
-    struct sr_gauge unindexed_entries;                /* see index_buffer.h */
+    struct sr_gauge erasure_problems;                 /* backup targets with a problem */
     struct sr_gauge disk_free_bytes, disk_size_bytes; /* of the file system */
     struct sr_gauge database_bytes;                   /* size of the file */
     struct sr_gauge in_use_bytes;                     /* of these, what is not free */

@@ -216,7 +216,6 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
         }
         return sr_store_fail(store, &local);
     }
-    sr_gauge_add(&store->metrics.open_views, 1);
     *ret = view;
     return SR_OK;
 }
@@ -236,7 +235,6 @@ void sr_view_close(struct sr_view *view)
     store->idle_views = view;
     store->views_open--;
     pthread_mutex_unlock(&store->mutex);
-    sr_gauge_add(&store->metrics.open_views, -1);
 }
 
 int64_t sr_view_revision(const struct sr_view *view)

@@ -143,13 +143,20 @@ def test_every_metric_has_an_entry(site, one_node):
     entries = reference(site, "metrics").entries
     one_node.start()
     served = re.findall(r"^# TYPE (?:strongroom_)?(\S+)", page(one_node.nodes[0], "metrics"), re.M)
-    assert_complete(served, entries, 150)
+    assert_complete(served, entries, 100)
     # A node omits the metrics of features that it does not use. In the source, each name precedes its description.
     defined = {name for path in (ROOT / "node/admin").glob("*.c")
                for name in re.findall(r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', source(path))}
-    assert_complete(defined, {*entries, *(name.removeprefix("etcd_") for name in entries)}, 180)  # a macro adds that prefix
+    assert_complete(defined, {*entries, *(name.removeprefix("etcd_") for name in entries)}, 110)  # a macro adds that prefix
     assert "grpc_method" in entries["grpc_server_handled_total"]
     assert entries["backup_failures_total"].endswith("counter strongroom_backup_failures_total {target, type, reason}")
+
+
+def test_every_metric_has_a_use(site):
+    """An alert, the dashboard, or an operator's guide must use it (decision 0165)."""
+    used = re.findall(r"strongroom_(\w+?)(?:_bucket)?\b", source("deploy/alerts.yaml") + source("deploy/dashboard.json"))
+    used += [name for path in ROOT.glob("docs/operations/*.md") for name in re.findall(r"`(\w+)`", path.read_text())]
+    assert_complete(re.findall(r"(?:counter|gauge|histogram) strongroom_(\w+)", reference(site, "metrics").text), used, 80)
 
 
 def test_every_alert_error_limit_and_function_has_an_entry(site):

@@ -235,7 +235,6 @@ bool watch_send_events(struct api_watches *watches, struct watcher *watcher, int
     }
     watcher->was_idle = false;
     stream->fragmenting = is_fragment ? watcher : NULL;
-    sr_count(&watches->api->env->watch_metrics->messages, 1);
     return true;
 }
 

@@ -43,7 +43,6 @@ struct sr_consensus_metrics {
     struct sr_counter leader_changes;
     struct sr_counter read_rounds;
     struct sr_counter read_rounds_failed;
-    struct sr_counter leases_renewed;       /* by this node, as the leader */
     struct sr_counter followers_beyond_log; /* followers that needed a snapshot */
     struct sr_counter log_holds_aborted;    /* the log held for one of them exceeded its limits */
     struct sr_counter rejected_messages;    /* peer messages that violated the protocol */

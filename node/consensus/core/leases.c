@@ -111,7 +111,6 @@ static uint64_t query_lease(struct sr_core *core, int64_t id, bool renews)
     if (store == NULL) {
         return SR_LEASE_UNKNOWN;
     }
-    sr_count(&core->metrics->leases_renewed, renews);
     return renews ? sr_lease_renew(store, id, core->now_ms)
                   : sr_lease_remaining_ms(store, id, core->now_ms);
 }

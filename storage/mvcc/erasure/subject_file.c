@@ -256,11 +256,6 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
 {
     struct sr_subject_file *file = &store->subject_file;
     char kept[32];
-    uint64_t subjects = 0;
-    uint64_t bytes = 0;
-    sr_subjects_measure(store->subjects, &subjects, &bytes);
-    sr_gauge_set(&store->metrics.subjects, (int64_t)subjects);
-    sr_gauge_set(&store->metrics.subjects_bytes, (int64_t)bytes);
     if (file->point.epoch == 0 || file->old_files_removed || store->options.is_read_only) {
         return SR_OK;
     }

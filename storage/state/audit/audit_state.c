@@ -117,7 +117,6 @@ static bool is_same_policy(const Strongroom__V1__AuditPolicy *a,
 void sr_audit_update_metrics(struct sr_store *store)
 {
     SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
-    sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
 }
 

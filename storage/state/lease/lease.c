@@ -45,7 +45,6 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
     }
     lease.number = store->apply.leases_granted + 1;
     sr_lease_add(store, &lease);
-    sr_count(&store->metrics.leases_granted, 1);
     if (sr_reply_is_open(reply)) {
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(GRANT_RESPONSE_ID), lease.id);
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(GRANT_RESPONSE_TTL), lease.ttl);
@@ -96,8 +95,7 @@ static int remove_lease(struct sr_change *change, const struct sr_lease *lease,
 }
 
 static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
-                        struct sr_counter *revoked, enum sr_api_error *ret_error,
-                        struct sr_err *err)
+                        enum sr_api_error *ret_error, struct sr_err *err)
 {
     SR_AUTO(sr_lease_search_close) struct sr_lease_search search = {.lease = lease->id};
     struct sr_lease_summary *summary = NULL;
@@ -113,7 +111,6 @@ static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
         change->view->shows_hidden = false;
     }
     *ret_error = sr_cost_error(change->cost) == SR_API_ENTRY_FULL ? SR_API_ENTRY_FULL : SR_API_NONE;
-    sr_count(revoked, *ret_error == SR_API_NONE);
     return status;
 }
 
@@ -131,12 +128,14 @@ int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *comm
             *ret_error = SR_API_LEASE_NOT_FOUND;
             return SR_OK;
         }
-        return revoke_lease(change, &lease, &store->metrics.leases_revoked, ret_error, err);
+        return revoke_lease(change, &lease, ret_error, err);
     }
     const Strongroom__LeaseExpiry *expire = command->expire;
     if (expire->term != term || !sr_lease_find(store, expire->id, &lease) ||
         lease.number != expire->number) {
         return SR_OK;
     }
-    return revoke_lease(change, &lease, &store->metrics.leases_expired, ret_error, err);
+    SR_TRY(revoke_lease(change, &lease, ret_error, err));
+    sr_count(&store->metrics.leases_expired, *ret_error == SR_API_NONE);
+    return SR_OK;
 }

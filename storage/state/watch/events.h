@@ -20,7 +20,6 @@ struct sr_watch_metrics {
     struct sr_gauge key_bytes; /* of their keys and range ends */
     struct sr_gauge slow;      /* of these, those that are not in sync */
     struct sr_counter events;
-    struct sr_counter messages;        /* with events */
     struct sr_counter history_batches; /* read for watchers that are not in sync */
     struct sr_counter canceled; /* watchers that the node canceled, mostly after a compaction */
 };

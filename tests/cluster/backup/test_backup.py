@@ -117,8 +117,8 @@ def test_incremental_backups_are_made_and_reported(backup_cluster):
         assert target_status()["name"] == "far" and target_status()["count"] == 1
         wait_for(lambda: target_status()["untested"] == 0, "a restore test")
         metrics = backups.page(node, "metrics")
-        assert 'strongroom_backup_full_stored{target="far",type="full"} 1\n' in metrics
-        assert 'strongroom_backup_lag_revisions{target="far",type="incremental"} ' in metrics
+        assert 'strongroom_backup_full_untested{target="far",type="full"} 0\n' in metrics
+        assert 'strongroom_backup_lag_seconds{target="far",type="incremental"} ' in metrics
         assert 'strongroom_backup_failures_total{target="far",type="full",reason="network"} 0' \
             in metrics
     status = cluster.strongroom("backup", "status").stdout

@@ -59,7 +59,7 @@ def test_standbys_receive_the_log_and_never_vote(regions):
     wait_for(lambda: regions.can_read(added), "the standby to forward calls")
     regions.put("k", "w", nodes=[added])
     assert [admin(added, path)[0] for path in ("/readyz", "/readyz?voter=true")] == [200, 503]
-    assert (metric(added, "is_standby"), json.loads(page(added, "status"))["role"]) == (1, "standby")
+    assert json.loads(page(added, "status"))["role"] == "standby"
     for node in *regions.secondary, added:
         assert node.stop() == 0
     regions.still_serves()

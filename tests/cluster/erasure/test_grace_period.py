@@ -64,7 +64,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     result = erase(cluster, SUBJECT)
     assert result["hidden"] and result["uploaded"] and result["records"] == 1
     assert result["due_ms"] - result["time_ms"] == pytest.approx(7 * DAY_S * 1000, abs=5000)
-    assert metric(node, "erasure_requests_total") == metric(node, "hidden_subjects") == 1
+    assert metric(node, "erasure_requests_total") == metric(node, 'pending_actions{kind="erasure"}') == 1
     node.kill()
     cluster.start()
 

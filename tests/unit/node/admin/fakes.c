@@ -164,12 +164,6 @@ struct sr_shares *sr_store_shares(const struct sr_store *store)
     return &none;
 }
 
-size_t sr_lease_count(const struct sr_store *store)
-{
-    (void)store;
-    return 17;
-}
-
 int64_t sr_store_revision(const struct sr_store *store)
 {
     (void)store;

@@ -203,7 +203,7 @@ static void test_metrics_type(void **state)
     assert_int_equal(request("GET", "/metrics"), 200);
     assert_non_null(
         strstr(response, "\r\ncontent-type: text/plain; version=0.0.4; charset=utf-8\r\n"));
-    assert_non_null(strstr(body(), "\nstrongroom_term 7\n"));
+    assert_non_null(strstr(body(), "\nstrongroom_applied_index 1001\n"));
 }
 
 static void test_serves_only_pages(void **state)

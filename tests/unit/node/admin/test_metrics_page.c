@@ -182,12 +182,9 @@ static void test_consensus(void **state)
     expect("has_leader", "", 1);
     expect("is_leader", "", 0);
     expect("leader_changes_total", "", 3);
-    expect("term", "", 7);
-    expect("last_index", "", 1003);
-    expect("commit_index", "", 1002);
     expect("applied_index", "", 1001);
-    expect("proposals_pending", "", 5);
-    expect("proposals_failed_total", "", 6);
+    assert_true(value_of("etcd_server_proposals_pending", "") == 5);
+    assert_true(value_of("etcd_server_proposals_failed_total", "") == 6);
 
     fake.info.leader = 0;
     read_page();
@@ -201,56 +198,34 @@ static void test_consensus(void **state)
 static void test_store(void **state)
 {
     (void)state;
-    sr_gauge_set(&fake.store.open_views, 4);
     sr_gauge_set(&fake.watches.watchers, 12);
-    sr_count(&fake.watches.events, 99);
     sr_gauge_set(&fake.store.database_bytes, INT64_C(5) << 40);
     read_page();
     expect("revision", "", 42);
     expect("compact_revision", "", -1);
     expect("compaction_progress_revision", "", 7);
     expect("durable_index", "", 900);
-    expect("open_read_views", "", 4);
-    expect("leases", "", 17);
     expect("watchers", "", 12);
-    expect("watch_events_total", "", 99);
     expect("db_size_bytes", "", 5497558138880.0);
     expect("has_space", "", 1);
-    expect("store_failed", "", 0);
     expect("raft_log_disk_bytes", "", 16 << 20);
-    fake.store_status = SR_IO;
     fake.has_space = false;
     read_page();
-    expect("store_failed", "", 1);
     expect("has_space", "", 0);
 }
 
 static void test_cluster(void **state)
 {
     (void)state;
-    fake.overview = (struct sr_cluster_overview){.epoch = 9,
-                                                 .feature_level = 2,
-                                                 .members = 5,
-                                                 .voters = 4,
-                                                 .healthy_voters = 3,
-                                                 .zones_survivable = -1,
-                                                 .alarms_corrupt = 2,
-                                                 .quarantined = true,
-                                                 .controller = {1, 2, 3, 4}};
+    fake.overview = (struct sr_cluster_overview){
+        .zones_survivable = -1, .alarms_corrupt = 2, .controller = {1, 2, 3, 4}};
     read_page();
-    expect("cluster_epoch", "", 9);
-    expect("cluster_feature_level", "", 2);
-    expect("cluster_members", "", 5);
-    expect("cluster_voters", "", 4);
-    expect("cluster_healthy_voters", "", 3);
     expect("cluster_zones_survivable", "", -1);
     expect("cluster_alarms", "alarm=\"CORRUPT\"", 2);
     expect("cluster_alarms", "alarm=\"NOSPACE\"", 0);
-    expect("quarantined", "", 1);
     expect("consistency_check_passed_total", "", 1);
     expect("consistency_check_mismatches_total", "", 2);
     expect("consistency_check_inconclusive_total", "", 3);
-    expect("leader_transfers_total", "", 4);
 }
 
 static void test_a_point_in_time_keeps_its_milliseconds(void **state)
@@ -300,12 +275,10 @@ static void test_latency_histograms(void **state)
     sr_histogram_observe(&fake.consensus.commit_duration, 1);
     sr_histogram_observe(&fake.store.commit_duration, 1);
     sr_histogram_observe(&fake.store.apply_duration, 1);
-    sr_histogram_observe(&fake.store.flush_duration, 1);
     read_page();
     expect("commit_duration_seconds_count", "", 1);
-    expect("db_commit_duration_seconds_count", "", 1);
+    assert_true(value_of("etcd_disk_backend_commit_duration_seconds_count", "") == 1);
     expect("apply_duration_seconds_count", "", 1);
-    expect("db_flush_duration_seconds_count", "", 1);
 }
 
 static void test_peers(void **state)
@@ -345,9 +318,7 @@ static void test_member_progress(void **state)
     read_page();
     expect("member_lag_entries", "member=\"n2\",id=\"0000000000000002\",zone=\"b\"", 100);
     expect("member_caught_up", "member=\"n2\",id=\"0000000000000002\",zone=\"b\"", 1);
-    expect("member_snapshot_progress_bytes", "member=\"n\\\"3\",id=\"0000000000000003\",zone=\"c\"",
-           7);
-    expect("alarm", "id=\"0000000000000003\",alarm=\"CORRUPT\"", 1);
+    expect("member_lag_entries", "member=\"n\\\"3\",id=\"0000000000000003\",zone=\"c\"", 200);
     expect("snapshot_sends_in_progress", "", 1);
     expect("snapshot_received_bytes_total", "", 12);
     fake.progress_count = 0; /* no report from a leader */
@@ -417,7 +388,6 @@ static void test_process(void **state)
     assert_true(resident > 100000 && resident < 1e11);
     double files = value_of("process_open_fds", "");
     assert_true(files >= 3 && files < value_of("process_max_fds", ""));
-    assert_true(value_of("process_threads", "") >= 1);
     /* The test clock has its own uptime, but the kernel dates the start by the real one. */
     struct timespec uptime;
     assert_int_equal(syscall(SYS_clock_gettime, CLOCK_BOOTTIME, &uptime), 0);

@@ -328,7 +328,6 @@ static void methods_are_counted(void **state)
         }
     }
     assert_int_equal(found, 3);
-    assert_true(sr_counter_read(&metrics->accepted) > 5);
     assert_true(sr_counter_read(&metrics->received_bytes) > SR_MESSAGE_BYTES_MAX);
     assert_true(sr_counter_read(&metrics->sent_bytes) > SR_MESSAGE_BYTES_MAX);
 }

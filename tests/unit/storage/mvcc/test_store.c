@@ -233,7 +233,7 @@ static void is_full_with_two_memtables(void **state)
         fixture_put(&fixture, key, "y");
     }
     assert_true(sr_store_is_full(fixture.store));
-    assert_int_equal(sr_gauge_read(&sr_store_metrics(fixture.store)->memtable_entries), 20);
+    assert_int_equal(fixture.store->active->entries + fixture.store->frozen->entries, 20);
     struct sr_err err = {0};
     fixture_ok(sr_store_flush(fixture.store, &err), &err);
     assert_false(sr_store_is_full(fixture.store));
@@ -252,7 +252,7 @@ static void opens_a_bounded_number_of_views(void **state)
             fixture_ok(sr_view_open(fixture.store, &views[i], &err), &err);
         }
         assert_int_equal(sr_view_open(fixture.store, &views[SR_VIEWS_MAX], &err), SR_LIMIT);
-        assert_int_equal(sr_gauge_read(&sr_store_metrics(fixture.store)->open_views), SR_VIEWS_MAX);
+        assert_int_equal(fixture.store->views_open, SR_VIEWS_MAX);
         for (int i = 0; i < SR_VIEWS_MAX; i++) {
             sr_view_close(views[i]);
         }

@@ -3,6 +3,7 @@
  * Tests the read path: which reads wait for a read index, long ranges that span loop iterations,
  * and read-only transactions.
  */
+#include "storage/mvcc/store_internal.h"
 #include "tests/unit/node/api/harness.h"
 
 #include <stdio.h>
@@ -70,7 +71,7 @@ static void reads_of_one_iteration_share_a_view(void **state)
     }
     assert_int_equal(world->wakes, wakes + 1); /* one wake-up for all */
     iterate_until_idle(world); /* one iteration, unless a slow machine hits its time limit */
-    assert_int_equal(sr_gauge_read(&sr_store_metrics(world->store)->open_views), 0);
+    assert_int_equal(world->store->views_open, 0);
     for (size_t i = 0; i < 100; i++) {
         release(expect_range(calls[i], 2, 1));
     }
@@ -221,7 +222,7 @@ static void many_long_ranges_are_interleaved(void **state)
     for (size_t i = 0; i < count; i++) {
         release(expect_range(calls[i], revision, 2200));
     }
-    assert_int_equal(sr_gauge_read(&sr_store_metrics(world->store)->open_views), 0);
+    assert_int_equal(world->store->views_open, 0);
 }
 
 static void stalled_ranges_can_be_canceled(void **state)
