@@ -81,7 +81,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     }
 }
 
-int sr_listen(const char *address_text, bool reuse_port, int *ret_fd, struct sr_err *err)
+int sr_listen(const char *address_text, int *ret_fd, struct sr_err *err)
 {
     struct sockaddr_storage address;
     int status = sr_address_resolve(address_text, &address, err);
@@ -94,8 +94,7 @@ int sr_listen(const char *address_text, bool reuse_port, int *ret_fd, struct sr_
     }
     int on = 1;
     const char *step = "set options of";
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
-        (reuse_port && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) != 0)) {
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0) {
         goto out;
     }
     step = "bind";
@@ -118,7 +117,7 @@ int sr_listener_open(const struct sr_listener_options *options, struct sr_listen
                      struct sr_err *err)
 {
     int fd = -1;
-    SR_TRY(sr_listen(options->address, options->reuse_port, &fd, err));
+    SR_TRY(sr_listen(options->address, &fd, err));
     struct sr_listener *listener = sr_zalloc(sizeof(*listener));
     listener->fd = fd;
     listener->handles = 2;

@@ -22,15 +22,14 @@ struct sr_listener_options {
     uv_loop_t *loop;
     /* host:port; with port 0 the system chooses one. Resolving a name may block: address.h. */
     const char *address;
-    bool reuse_port; /* several loops listen on one port and the kernel spreads connections */
     sr_listener_cb *on_accept;
     void *arg;
 };
 
-/* Opens only the socket, for callers without a libuv loop; @address and @reuse_port as above. It is
+/* Opens only the socket, for callers without a libuv loop; @address as above. It is
  * nonblocking and close-on-exec, and the caller closes it. SR_NETWORK: the address is in use or not
  * local. SR_INVALID: it is malformed. */
-int sr_listen(const char *address, bool reuse_port, int *ret_fd, struct sr_err *err);
+int sr_listen(const char *address, int *ret_fd, struct sr_err *err);
 /* Returns the port that the listening socket @fd is bound to. */
 uint16_t sr_listen_port(int fd);
 

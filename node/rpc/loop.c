@@ -169,7 +169,7 @@ int rpc_acceptor_open(struct rpc_acceptor *acceptor, struct sr_rpc *rpc, const c
                       struct sr_err *err)
 {
     acceptor->rpc = rpc;
-    SR_TRY(sr_listen(listen_at, false, &acceptor->fd, err));
+    SR_TRY(sr_listen(listen_at, &acceptor->fd, err));
     (void)listen(acceptor->fd, BACKLOG); /* raises the backlog of sr_listen */
     acceptor->port = sr_listen_port(acceptor->fd);
     acceptor->reserve_fd = open_reserve();

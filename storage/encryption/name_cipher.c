@@ -80,16 +80,6 @@ void sr_name_cipher_free(struct sr_name_cipher *cipher)
     sr_secret_free(cipher, sizeof(*cipher));
 }
 
-static size_t block_count(size_t size)
-{
-    return size == 0 ? 1 : (size + DATA_BYTES - 1) / DATA_BYTES;
-}
-
-size_t sr_encrypted_name_size(size_t size)
-{
-    return block_count(size) * SR_NAME_BLOCK_BYTES;
-}
-
 /* Computes the plaintext prefix of the group of @link. @ret may be @link. */
 static void begin_group(const uint8_t link[SR_LINK_BYTES], uint8_t ret[SR_GROUP_BYTES])
 {

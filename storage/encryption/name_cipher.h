@@ -56,9 +56,6 @@ int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
                        struct sr_name_cipher **ret, struct sr_err *err);
 void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine */
 
-/* The size that a name of @size bytes, without links, has when encrypted: 16 for every 15 bytes or
- * part of them, and at least 16. */
-size_t sr_encrypted_name_size(size_t size);
 /* Encrypts a name. @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to
  * @ret_encrypted_name. */
 size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name, size_t size,

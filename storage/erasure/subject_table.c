@@ -478,19 +478,10 @@ bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch)
     return destroyed;
 }
 
-uint32_t sr_subjects_epoch(struct sr_subjects *table)
+uint64_t sr_subjects_count(struct sr_subjects *table)
 {
     pthread_rwlock_rdlock(&table->lock);
-    uint32_t epoch = table->point.epoch;
+    uint64_t count = table->live_count;
     pthread_rwlock_unlock(&table->lock);
-    return epoch;
-}
-
-void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint64_t *ret_bytes)
-{
-    pthread_rwlock_rdlock(&table->lock);
-    *ret_subjects = table->live_count;
-    *ret_bytes = (table->point.rows + BLOCK_ROWS - 1) / BLOCK_ROWS * SR_HUGE_BYTES +
-                 index_bytes(table->index);
-    pthread_rwlock_unlock(&table->lock);
+    return count;
 }

@@ -64,8 +64,6 @@ int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_byte
 
 /* ---- Any thread ---- */
 
-/* Returns the current epoch, which may not be published yet. */
-uint32_t sr_subjects_epoch(struct sr_subjects *table);
 /* Returns the state of the key of @subject or, with epoch 0, whether the subject was ever erased.
  * If there is a key, copies it to @ret_key (may be NULL), which the caller wipes. */
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
@@ -90,8 +88,8 @@ void sr_subjects_export_begin(struct sr_subjects *table);
 void sr_subjects_export_end(struct sr_subjects *table);
 /* Returns whether the keys before @epoch are destroyed and no upload is in progress. */
 bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch);
-/* How many subjects have a key, and how much memory the table takes. */
-void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint64_t *ret_bytes);
+/* How many subjects have a key. */
+uint64_t sr_subjects_count(struct sr_subjects *table);
 
 enum sr_derivation {
     SR_DERIVE_EPOCH = 'E',

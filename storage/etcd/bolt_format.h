@@ -29,7 +29,6 @@
 #define BOLT_META_BYTES     ((size_t)64) /* with the checksum at its end */
 #define BOLT_BUCKET_BYTES   ((size_t)16)
 #define BOLT_LEAF_IS_BUCKET 1
-#define BOLT_NO_FREELIST    UINT64_MAX
 
 enum bolt_page_flags {
     BOLT_PAGE_BRANCH = 1,

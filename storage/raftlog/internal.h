@@ -37,7 +37,6 @@
 #define SR_RAFTLOG_PREAMBLE_BYTES 80
 #define SR_RAFTLOG_FRAME_HEADER   72
 #define SR_RAFTLOG_FRAME_MAGIC    UINT32_C(0x53524652)
-#define SR_RAFTLOG_ENTRY_HEADER   16
 /* A group is split into frames with bodies of at most this size. A larger entry gets a frame of its
  * own. */
 #define SR_RAFTLOG_BODY_BYTES_MAX ((size_t)4 * 1024 * 1024)

@@ -168,11 +168,10 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
     Strongroom__KeyCopy *former[SR_KEY_COPIES_MAX];
     struct sr_key_holders holders;
-    uint64_t bytes = 0;
     SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure(store);
     SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
     response.state = state;
-    sr_subjects_measure(sr_store_subjects(store), &response.subjects, &bytes);
+    response.subjects = sr_subjects_count(sr_store_subjects(store));
     sr_erasure_holders(store, response.state, &holders);
     for (size_t i = 0; i < holders.count; i++) {
         strongroom__v1__key_holder__init(&list[i]);

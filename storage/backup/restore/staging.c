@@ -92,11 +92,6 @@ void sr_staged_close(struct sr_staged *staged)
     sr_free(staged);
 }
 
-int64_t sr_staged_revision(const struct sr_staged *staged)
-{
-    return staged->state.revision;
-}
-
 bool sr_staged_is_complete(const struct sr_staged *staged)
 {
     int64_t bound = staged->options.until_revision;
@@ -257,20 +252,6 @@ int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader
 
     SR_TRY(sr_pipeline_run(&(struct sr_pipeline){read_chunk, reader, put_read_chunk, staged}, err));
     return sr_staged_end(staged, err);
-}
-
-int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
-                          const struct sr_archive_keys *keys, struct sr_archive_info *ret,
-                          struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_archive_reader_close) struct sr_archive_reader *reader = NULL;
-    SR_TRY(sr_archive_reader_open(source, keys, &reader, err));
-
-    SR_TRY(sr_staged_put_all(staged, reader, err));
-    if (ret != NULL) {
-        sr_archive_reader_info(reader, ret);
-    }
-    return SR_OK;
 }
 
 /* ---- Finish ---- */

@@ -59,8 +59,6 @@ int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chun
                   struct sr_err *err);
 /* End the archive after its last chunk. SR_AGAIN: chunks are missing. */
 int sr_staged_end(struct sr_staged *staged, struct sr_err *err);
-/* The last revision so far. */
-int64_t sr_staged_revision(const struct sr_staged *staged);
 /* Whether the bound is reached. Then no further archive is needed. */
 bool sr_staged_is_complete(const struct sr_staged *staged);
 
@@ -89,9 +87,5 @@ void sr_staged_close(struct sr_staged *staged); /* accepts NULL */
  * thread may call its source meanwhile (storage/snapshot/pipeline.h). */
 int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader,
                       struct sr_err *err);
-/* The same for the archive @source. */
-int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
-                          const struct sr_archive_keys *keys, struct sr_archive_info *ret,
-                          struct sr_err *err);
 
 #endif

@@ -163,13 +163,23 @@ static inline struct sr_staged *archive_staged(const struct sr_staged_options *o
     return staged;
 }
 
+static inline int archive_stage_source(struct sr_staged *staged,
+                                       const struct sr_archive_source *source, struct sr_err *err)
+{
+    struct sr_archive_reader *reader = NULL;
+    SR_TRY(sr_archive_reader_open(source, &archive_keys, &reader, err));
+    int status = sr_staged_put_all(staged, reader, err);
+    sr_archive_reader_close(reader);
+    return status;
+}
+
 static inline int archive_stage(struct sr_staged *staged, const struct sr_buf *archive,
                                 struct sr_err *err)
 {
     struct archive_bytes from = {.bytes = archive_of(archive), .read_bytes_max = 1000};
     struct sr_archive_source source = {.get = archive_get, .arg = &from};
 
-    return sr_staged_put_archive(staged, &source, &archive_keys, NULL, err);
+    return archive_stage_source(staged, &source, err);
 }
 
 /* Finishes staging and opens the store as the new node would. */

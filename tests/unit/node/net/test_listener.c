@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests listening sockets, and several loop threads that share a port and TLS contexts, as a node's
+ * Tests listening sockets, and several loop threads that share TLS contexts, as a node's
  * client loops do.
  */
 #include "stream_pair.h"
@@ -131,7 +131,6 @@ enum { THREADS = 3, CONNECTIONS = 6, ROUNDS = 50 };
 struct shared {
     struct sr_tls *server_tls;
     struct sr_tls *client_tls;
-    char address[32];
 };
 
 struct worker {
@@ -198,11 +197,8 @@ static void start_worker(struct worker *worker, const struct shared *shared)
     sr_check(uv_loop_init(&worker->loop) == 0);
     sr_check(uv_async_init(&worker->loop, &worker->stop, on_stop) == 0);
     worker->stop.data = worker;
-    struct sr_listener_options options = {.loop = &worker->loop,
-                                          .address = shared->address,
-                                          .reuse_port = true,
-                                          .on_accept = serve,
-                                          .arg = worker};
+    struct sr_listener_options options = {
+        .loop = &worker->loop, .address = "127.0.0.1:0", .on_accept = serve, .arg = worker};
     assert_int_equal(sr_listener_open(&options, &worker->listener, NULL), SR_OK);
     assert_int_equal(pthread_create(&worker->thread, NULL, work, worker), 0);
 }
@@ -237,7 +233,7 @@ static void on_call_closed(void *arg, struct sr_stream *stream, const struct sr_
     caller->is_closed = true;
 }
 
-static void call_all(const struct shared *shared)
+static void call_all(const struct shared *shared, const struct worker *workers)
 {
     static const struct sr_stream_events events = {
         .on_open = call, .on_data = call_again, .on_close = on_call_closed};
@@ -245,9 +241,12 @@ static void call_all(const struct shared *shared)
     struct sockaddr_storage address;
     uv_loop_t loop;
     assert_int_equal(uv_loop_init(&loop), 0);
-    assert_int_equal(sr_address_numeric(shared->address, &address, NULL), SR_OK);
     struct sr_stream_target target = {(struct sockaddr *)&address, "node-1"};
     for (size_t i = 0; i < CONNECTIONS; i++) {
+        char text[32];
+        snprintf(text, sizeof(text), "127.0.0.1:%u",
+                 sr_listener_port(workers[i % THREADS].listener));
+        assert_int_equal(sr_address_numeric(text, &address, NULL), SR_OK);
         assert_non_null(sr_stream_connect(&loop, &target, shared->client_tls, 60000, &events,
                                           &callers[i], NULL));
     }
@@ -259,23 +258,20 @@ static void call_all(const struct shared *shared)
     }
 }
 
-static void loops_in_threads_share_port_and_contexts(void **state)
+static void loops_in_threads_share_contexts(void **state)
 {
     (void)state;
     struct shared shared = {0};
     struct worker workers[THREADS];
-    uint8_t net[2];
     struct sr_tls_files files = {.certificate = fixture_path("node-1", "crt"),
                                  fixture_path("node-1", "key"),
                                  fixture_path("ca", "crt")};
     assert_int_equal(sr_tls_server_new(&files, "h2", true, &shared.server_tls, NULL), SR_OK);
     shared.client_tls = fixture_client_tls("client", "ca", "h2");
-    assert_int_equal(getentropy(net, sizeof(net)), 0);
-    snprintf(shared.address, sizeof(shared.address), "127.%d.%d.9:7379", net[0] % 200 + 20, net[1]);
     for (size_t i = 0; i < THREADS; i++) {
         start_worker(&workers[i], &shared);
     }
-    call_all(&shared);
+    call_all(&shared, workers);
     /* The contexts are freed before the loops, since streams hold their own references. */
     sr_tls_free(shared.client_tls);
     for (size_t i = 0; i < THREADS; i++) {
@@ -291,7 +287,7 @@ int main(void)
         cmocka_unit_test(a_listener_may_close_from_within_its_callback),
         cmocka_unit_test(out_of_descriptors_connections_wait),
         cmocka_unit_test(listen_errors_are_explained),
-        cmocka_unit_test(loops_in_threads_share_port_and_contexts),
+        cmocka_unit_test(loops_in_threads_share_contexts),
     };
     return cmocka_run_group_tests(tests, fixture_make_pki, NULL);
 }

@@ -149,7 +149,7 @@ static void stage_archive(struct sr_staged *staged, const char *path, const char
     struct meter meter = begin(path, O_RDONLY);
     struct sr_archive_source source = {.get = get_file, .arg = &meter};
     struct sr_err err = {0};
-    fixture_ok(sr_staged_put_archive(staged, &source, &archive_keys, NULL, &err), &err);
+    fixture_ok(archive_stage_source(staged, &source, &err), &err);
     end(&meter, what);
 }
 

@@ -49,7 +49,7 @@ static void add_name(const void *bytes, size_t size)
     memcpy(name->bytes, bytes, size);
     name->encrypted_name_size =
         sr_name_encrypt(ciphers[0], name->bytes, size, name->encrypted_name);
-    assert_int_equal(name->encrypted_name_size, sr_encrypted_name_size(size));
+    assert_int_equal(name->encrypted_name_size, size == 0 ? 16 : (size + 14) / 15 * 16);
 }
 
 static void add_edge_case_names(void)

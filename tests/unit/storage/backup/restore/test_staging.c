@@ -533,7 +533,7 @@ static void archives_out_of_sequence_are_rejected(void **state)
         "are missing");
     fixture_ok(archive_stage(staged, &chain.archives[1], &err), &err);
     fixture_ok(archive_stage(staged, &chain.archives[2], &err), &err); /* nothing new */
-    assert_int_equal(sr_staged_revision(staged), 4);
+    assert_int_equal(staged->state.revision, 4);
     result = archive_finish(staged, &target);
     assert_int_equal(result.revision, 4);
     assert_int_equal(result.versions, 3);
