@@ -45,6 +45,8 @@ static void queue_op(struct sr_raftlog *log, const struct sr_core_op *op)
         sr_raftlog_truncate(log, op->index);
         return;
     }
+    /* Entries carry no index, so both sides must count alike. */
+    sr_check(op->index == sr_raftlog_next_index(log));
     for (unsigned i = 0; i < op->count; i++) {
         const struct raft_entry *entry = &op->entries[i];
         struct sr_raftlog_entry one = {

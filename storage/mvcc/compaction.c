@@ -298,6 +298,9 @@ int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compactio
     struct batch batch = {.store = store, .txn = txn, .target = compaction->target, .limit = limit};
     int status;
 
+    /* No pin is held, and new views know the target. */
+    sr_check(store->removing);
+    sr_check(atomic_load(&store->compacting_to) == compaction->target);
     sr_check(limit <= compaction->target); /* readers may still need what comes later */
     status = mdb_cursor_open(txn, store->lmdb.idx, &batch.idx);
     if (status == 0) {

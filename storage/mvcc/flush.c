@@ -76,6 +76,8 @@ static int fill(struct flush *flush, struct sr_err *err)
     uint8_t packed[SR_STATE_BYTES];
 
     if (flush->memtable != NULL) {
+        /* Memtables are flushed in order, and none is skipped. */
+        sr_check(flush->memtable->after == flush->state.revision);
         flush->state = flush->memtable->state;
         SR_TRY(put_log(flush, err));
         SR_TRY(sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err));

@@ -228,6 +228,8 @@ void sr_view_close(struct sr_view *view)
         return;
     }
     store = view->store;
+    /* On the idle list, the view of the apply thread would be shared with a reader. */
+    sr_check(view != store->writer);
     sr_check(sr_view_is_open(view)); /* a second close would put it on the idle list twice */
     sr_view_end(view);
     pthread_mutex_lock(&store->mutex);

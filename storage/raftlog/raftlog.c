@@ -46,6 +46,11 @@ void sr_raftlog_append(struct sr_raftlog *log, const struct sr_raftlog_entry *en
     }
 }
 
+uint64_t sr_raftlog_next_index(const struct sr_raftlog *log)
+{
+    return log->pending.base + log->pending.count + 1;
+}
+
 void sr_raftlog_truncate(struct sr_raftlog *log, uint64_t index)
 {
     struct sr_raftlog_pending *pending = &log->pending;
@@ -118,6 +123,10 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
     size_t bytes = sr_raftlog_frame_bytes(frame->body);
     uint8_t tag[SR_AEAD_TAG_BYTES];
 
+    /* A frame that leaves a gap would make the next open fail. */
+    sr_check(frame->truncate_from == 0 ? frame->first_index == log->index.last_index + 1
+                                       : frame->first_index == frame->truncate_from &&
+                                             frame->first_index <= log->index.last_index);
     if (bytes > writer->size - writer->end || sr_raftlog_segment_ends_early(log)) {
         SR_TRY(sr_raftlog_segment_roll(log, bytes, false, err));
     }
@@ -181,6 +190,7 @@ static int write_pending(struct sr_raftlog *log, struct sr_err *err)
         }
         done += frame.count;
     } while (done < pending->count);
+    sr_check(pending->base + done == log->index.last_index);
     pending_clear(pending, pending->base + done);
     return SR_OK;
 }
@@ -232,6 +242,7 @@ static int drop_segments(struct sr_raftlog *log, size_t count, struct sr_err *er
     sr_raftlog_unlock(&log->index_mutex);
     for (size_t i = 0; i < count && status == SR_OK; i++) {
         char name[SR_RAFTLOG_NAME_BYTES];
+        sr_check(numbers[i] < log->vote.oldest);
         sr_raftlog_segment_name(numbers[i], name);
         status = sr_raftlog_unlink(log, name, err);
     }
@@ -255,6 +266,7 @@ static int release_segments(struct sr_raftlog *log, size_t count, uint64_t oldes
                             struct sr_err *err)
 {
     sr_raftlog_lock(&log->vote_mutex);
+    sr_check(oldest <= log->vote.newest);
     log->vote.oldest = oldest;
     int status = sr_raftlog_vote_store(log, err);
     sr_raftlog_unlock(&log->vote_mutex);

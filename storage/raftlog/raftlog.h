@@ -102,6 +102,8 @@ SR_DEFINE_AUTO_PTR(sr_raftlog_close, struct sr_raftlog *);
 /* Appends copies of @count entries, which are buffered until the next sr_raftlog_sync. */
 void sr_raftlog_append(struct sr_raftlog *log, const struct sr_raftlog_entry *entries,
                        size_t count);
+/* Returns the index that the next appended entry gets. Call it on the thread that appends. */
+uint64_t sr_raftlog_next_index(const struct sr_raftlog *log);
 /* Discards all entries from @index onward. This also reaches the disk with the next
  * sr_raftlog_sync, in order with the surrounding appends. */
 void sr_raftlog_truncate(struct sr_raftlog *log, uint64_t index);

@@ -121,6 +121,8 @@ int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t s
     struct sr_raftlog_segment_header header = {.number = number, .size = size};
     SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = NULL;
 
+    /* Segments are replayed in the order of their numbers. */
+    sr_check(number > writer->number);
     header.next_index = log->index.last_index + 1; /* only this thread changes it */
     if (!fresh) {
         header.prev_end = writer->end;

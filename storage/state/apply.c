@@ -205,6 +205,8 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
     uint64_t start_ns = sr_clock_monotonic_ns();
     struct sr_apply_context *context = sr_apply_context_of(store);
     struct sr_err local = {0};
+    /* The previous entry was published, and its results were delivered. */
+    sr_check(context->outcome_count == 0 && store->published.applied_index + 1 == index);
     status = apply_batch(store, data, size, sink, &local);
     if (status != SR_OK) {
         return fail_store(store, index, &local, err);

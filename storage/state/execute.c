@@ -159,6 +159,8 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         if (outcome->error == SR_API_NONE) {
             SR_TRY(sr_txn_execute(&change, command->txn, reply, &outcome->error, err));
         }
+        /* There is no rollback, so a transaction is rejected before its first change. */
+        sr_check(outcome->error == SR_API_NONE || change.events == 0);
         sr_count(&store->metrics.txns, 1);
         break;
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:

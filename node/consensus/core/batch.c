@@ -204,6 +204,8 @@ void sr_core_batches_propose(struct sr_core *core)
 /* Unlinks @batch. It is freed at the end of the iteration, when libraft no longer uses it. */
 void sr_core_batch_drop(struct sr_core *core, struct sr_core_batch *batch)
 {
+    /* Each command was committed, rejected, or requeued. */
+    sr_check(batch->proposals.head == NULL);
     struct sr_core_batch **link = &core->batches.list;
     while (*link != batch) {
         sr_check(*link != NULL); /* already dropped */
@@ -334,6 +336,7 @@ void sr_core_batches_expire(struct sr_core *core)
             continue; /* still linked in libraft's queue */
         }
         if (!batch->appended && !batch->lost) {
+            sr_check(core->batches.forwards > 0);
             core->batches.forwards--;
         }
         sr_core_batch_drop(core, batch);

@@ -99,6 +99,8 @@ void sr_core_applies_drain(struct sr_core *core)
         }
         applies->entries--;
         applies->bytes -= held->size;
+        /* The held entries are consecutive. */
+        sr_check(held->index + applies->entries == applies->seen);
         core->env.apply(core->env.arg, held->index, held->term, held->type,
                         held->type == RAFT_BARRIER ? NULL : held->data, held->size);
         sr_free(held);

@@ -184,6 +184,8 @@ void sr_core_op_done(struct sr_core *core, struct sr_core_op *op)
     sr_check(op == core->ops);
     pop(core);
     if (op->kind == SR_CORE_APPEND) {
+        /* A truncated entry must never count as durable. */
+        sr_check(op->last <= core->log_last);
         core->persisted = core->persisted > op->last ? core->persisted : op->last;
         core->now_ms = core->env.now_ns(core->env.arg) / 1000000u;
         op->request->cb(op->request, core->failed ? RAFT_CANCELED : 0);

@@ -108,6 +108,8 @@ static void reject_request(struct sr_core *core, struct sr_core_peer *peer, uint
 
 static uint64_t read_index(struct sr_core *core)
 {
+    /* A follower's commit index may be stale. */
+    sr_check(sr_core_is_leader(core));
     uint64_t commit = raft_commit_index(&core->raft);
     uint64_t floor = sr_core_guard_enabled(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
     return floor > commit ? floor : commit;
@@ -233,6 +235,8 @@ static void reject_peers(struct sr_core *core)
 
 static void finish_round(struct sr_core *core)
 {
+    /* The quorum has confirmed only the term in which the round began. */
+    sr_check(core->reads.term == raft_current_term(&core->raft));
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_in_flight) {

@@ -116,6 +116,8 @@ static void release_log(struct sr_core *core)
     if (index <= snapshots->released) {
         return;
     }
+    /* A restart replays the entries after the snapshot. */
+    sr_check(index <= snapshots->index);
     struct sr_core_task *task = sr_zalloc(sizeof(*task));
     task->kind = SR_CORE_RELEASE;
     task->index = index;
@@ -181,6 +183,7 @@ static void metadata_done(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
     struct raft_io_snapshot_put *request = snapshots->request;
+    sr_check(request != NULL && snapshots->submitted);
     snapshots->index = snapshots->want_index;
     snapshots->request = NULL;
     /* Read by libraft in the callback. */
@@ -216,6 +219,7 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
     } else if (task->kind == SR_CORE_METADATA) {
         metadata_done(core);
     } else {
+        sr_check(core->snapshots.releasing && task->index > core->snapshots.released);
         core->snapshots.released = task->index;
         core->snapshots.releasing = false;
         sr_log_samples_release(&core->samples, task->index);

@@ -25,6 +25,7 @@ void sr_core_unknown_outcome_link_lost(struct sr_core *core, uint64_t member)
     for (struct sr_core_batch *batch = core->batches.list; batch != NULL; batch = batch->next) {
         if (!batch->appended && !batch->lost && batch->member == member) {
             batch->lost = true;
+            sr_check(core->batches.forwards > 0);
             core->batches.forwards--;
         }
     }

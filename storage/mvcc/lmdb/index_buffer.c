@@ -228,6 +228,8 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_
     }
     status = put_batch(store, cursor, after, batch_entries(store, after->flushing, memtable), err);
     if (after->next == NULL) {
+        /* A version that the walk has missed would vanish from the index. */
+        sr_check(after->flushed == entries_of(after->flushing));
         after->indexed = after->flushing->state.revision;
     }
     mdb_cursor_close(cursor);

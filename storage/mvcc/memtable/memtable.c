@@ -245,6 +245,7 @@ static void split(struct sr_memtable_index *index, struct sr_memtable_node *pare
     enum { HALF = FANOUT / 2 };
     struct sr_memtable_node *right = node_new(index, left->is_leaf);
 
+    sr_check(left->count == FANOUT);
     memcpy(right->heads, &left->heads[HALF], HALF * sizeof(uint64_t));
     memcpy(right->keys, &left->keys[HALF], HALF * sizeof(void *));
     if (!left->is_leaf) {
@@ -562,6 +563,8 @@ void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memta
     const struct sr_memtable_entry *next = sr_memtable_log(from, 0, 0);
 
     sr_check(memtable != from);
+    /* The hashes of @from are reused. */
+    sr_check(memcmp(memtable->index->hash_key, from->index->hash_key, SR_SIPHASH_KEY_BYTES) == 0);
     while (next != NULL) {
         const struct sr_memtable_entry *entry = next;
         uint32_t hashes[PREFETCH_KEYS_MAX];

@@ -162,6 +162,7 @@ static struct sr_bytes batch_key(const struct batch *batch, size_t index)
 
 static void batch_add(struct batch *batch, struct sr_bytes key, const struct sr_version *version)
 {
+    sr_check(batch->count < DELETE_BATCH_KEYS);
     batch->items[batch->count].offset = batch->keys.size;
     batch->items[batch->count].size = key.size;
     batch->items[batch->count].version = *version;
@@ -266,6 +267,7 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
                struct sr_err *err)
 {
+    sr_check(revision <= store->apply.revision);
     store->apply.compact_revision = revision;
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
     sr_statehash_compaction(hash, revision);

@@ -27,6 +27,7 @@ static struct {
     atomic_uint times_resumed;
     atomic_uint failures;
     struct sr_err failure; /* valid once it is counted */
+    uint64_t last_index;
 } test;
 
 static int disk_write(void *arg, int fd, const void *data, size_t size, uint64_t offset)
@@ -69,6 +70,7 @@ static int set_up(void **state)
     assert_int_equal(sr_raftlog_set_vote(test.log, 1, 0, &err), SR_OK);
     sr_mailbox_init(&test.ops_done, NULL, NULL);
     sr_mailbox_init(&test.tasks_done, NULL, NULL);
+    test.last_index = 0;
     test.writer = sr_writer_start(&(struct sr_writer_options){.log = test.log,
                                                               .ops_done = &test.ops_done,
                                                               .tasks_done = &test.tasks_done,
@@ -86,7 +88,8 @@ static void append(size_t size)
     static size_t count;
     size_t at = count++ % 8;
     entries[at] = (struct raft_entry){.term = 1, .type = RAFT_COMMAND, .buf = {data, size}};
-    ops[at] = (struct sr_core_op){.kind = SR_CORE_APPEND, .entries = &entries[at], .count = 1};
+    ops[at] = (struct sr_core_op){
+        .kind = SR_CORE_APPEND, .index = ++test.last_index, .entries = &entries[at], .count = 1};
     sr_writer_op(test.writer, &ops[at]);
 }
 
@@ -135,6 +138,7 @@ static void a_full_disk_delays_ops_and_keeps_their_order(void **state)
     append(20);
     WAIT_UNTIL(test.times_full == 1);
     sr_writer_op(test.writer, &truncation);
+    test.last_index = 1;
     append(30);
     assert_int_equal(sr_mailbox_count(&test.ops_done), 1);
     assert_int_equal(test.times_resumed, 0);
