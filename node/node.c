@@ -19,7 +19,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
-#include "node/backup/backups.h"
+#include "node/backup/manager.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
@@ -265,7 +265,7 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     node->join_server = sr_join_server_new(&node->origins, node->store, node->dir.cluster_id);
     node->proposer = sr_proposer_new(&node->origins);
     start_snapshots(node);
-    node->backups = sr_backups_new(node->config, &node->dir, node->store, &node->origins);
+    node->backups = sr_backup_manager_new(node->config, &node->dir, node->store, &node->origins);
     SR_TRY(start_consensus(node, err));
     start_controller(node);
     start_scrubber(node);
@@ -376,7 +376,7 @@ void sr_node_stop(struct sr_node *node)
     }
     sr_rotation_stop(node->rotation);
     sr_controller_loop_stop(node->controller);
-    sr_backups_stop(node->backups);
+    sr_backup_manager_stop(node->backups);
     sr_snapshots_stop_fetching(node->snapshots);
     pthread_mutex_lock(&node->failover_mutex); /* sr_node_failover outlives its call */
     if (node->consensus != NULL) {
@@ -388,7 +388,7 @@ void sr_node_stop(struct sr_node *node)
     sr_restart_check_stop(node->restart_check);
     sr_join_server_free(node->join_server);
     sr_proposer_free(node->proposer);
-    sr_backups_free(node->backups);
+    sr_backup_manager_free(node->backups);
     sr_snapshots_free(node->snapshots);
     for (unsigned i = 0; i < node->loop_count; i++) {
         sr_api_stop(node->services[i]);

@@ -12,7 +12,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
-#include "node/backup/backups.h"
+#include "node/backup/manager.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/defragment_queue.h"
 #include "node/cluster/initial_members.h"
@@ -44,7 +44,7 @@ struct sr_node {
     struct sr_proposer *proposer;
     struct sr_controller_loop *controller;
     struct sr_snapshots *snapshots;
-    struct sr_backups *backups;
+    struct sr_backup_manager *backups;
     bool are_backups_rejected;  /* the policy's targets could not be opened; under the mutex */
     uint64_t revocations_epoch; /* of the policy state whose revocations the ports have */
     struct sr_clock_guard *clock_guard;

@@ -34,7 +34,7 @@ struct generation {
 /* Fields that are still set after the reload were not used. */
 struct prepared {
     struct generation *generation;
-    struct sr_backups_setup *backups;
+    struct sr_backup_setup *backups;
     struct sr_tls_bundle *bundles[SR_PORT_COUNT];
 };
 
@@ -109,7 +109,7 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
     }
     const struct sr_config *config = &generation->merged.config;
     SR_TRY(sr_port_tls_load(config, prepared->bundles, err));
-    return sr_backups_prepare(node->backups, config, &prepared->backups, err);
+    return sr_backup_manager_prepare(node->backups, config, &prepared->backups, err);
 }
 
 static const struct sr_config *install(struct sr_node *node, struct generation *generation)
@@ -152,7 +152,7 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
     }
     if (switches_backups) {
         node->are_backups_rejected = false;
-        sr_backups_switch(node->backups, prepared->backups);
+        sr_backup_manager_switch(node->backups, prepared->backups);
         prepared->backups = NULL;
     }
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
@@ -211,7 +211,7 @@ int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, stru
         sr_node_audit(node, "node.reload", join_names(&changes->applied, names));
     }
     sr_port_tls_unload(prepared.bundles);
-    sr_backups_discard(prepared.backups);
+    sr_backup_setup_free(prepared.backups);
     free_generations(prepared.generation);
     pthread_mutex_unlock(&node->reload_mutex);
     return status;
@@ -265,11 +265,11 @@ static void note_backup(void *arg, const struct sr_policy_difference *difference
  * rather than follow the previous policy. */
 static void switch_backups(struct sr_node *node)
 {
-    struct sr_backups_setup *setup = NULL;
+    struct sr_backup_setup *setup = NULL;
     struct sr_err err = {0};
     bool were_rejected = node->are_backups_rejected;
     node->are_backups_rejected =
-        sr_backups_prepare(node->backups, node->config, &setup, &err) != SR_OK;
+        sr_backup_manager_prepare(node->backups, node->config, &setup, &err) != SR_OK;
     if (were_rejected != node->are_backups_rejected) {
         results.is_rejected = node->are_backups_rejected; /* for the alert */
     }
@@ -277,12 +277,12 @@ static void switch_backups(struct sr_node *node)
         sr_log(SR_LOG_ERROR, "node", "this node makes no backups",
                "reason=\"%s\" hint=\"correct the policy, or backup.targets and reload\"", err.text);
     }
-    sr_backups_switch(node->backups, setup);
+    sr_backup_manager_switch(node->backups, setup);
 }
 
 void sr_node_start_backups(struct sr_node *node)
 {
-    sr_backups_start(node->backups, node->consensus);
+    sr_backup_manager_start(node->backups, node->consensus);
     if (node->config->backup != NULL) {
         switch_backups(node);
     }

@@ -9,7 +9,7 @@
 #include "node/admin/pages.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
-#include "node/backup/backups.h"
+#include "node/backup/manager.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/node.h"
@@ -54,13 +54,13 @@ static void get_version(void *arg, uint64_t member, char *ret)
 static void get_backup_view(void *arg, struct sr_backup_scheduler_view *ret)
 {
     const struct sr_node *node = arg;
-    sr_backups_view(node->backups, ret);
+    sr_backup_manager_view(node->backups, ret);
 }
 
 static void back_up_now(void *arg)
 {
     const struct sr_node *node = arg;
-    sr_backups_run_now(node->backups);
+    sr_backup_manager_run_now(node->backups);
 }
 
 static struct sr_key_list *get_keys(void *arg)

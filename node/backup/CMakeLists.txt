@@ -12,8 +12,9 @@ strongroom_library(sr_owner_lookup
     LINK sr_restore sr_config)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES audit_mover.c segment_check.c backup.c history_check.c job.c job_due.c job_run.c prefix.c existence_check.c
-        prune.c scheduler.c prefix_select.c erasure/subject_keys.c
+    SOURCES attempt.c audit_mover.c claim.c existence_check.c history_check.c job.c job_due.c
+        prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
+        erasure/subject_keys.c
         related/objects.c related/ownership.c related/related.c
     LINK sr_backup_policy sr_backup_metrics sr_owner_lookup)
 # Restore tests.
@@ -21,6 +22,6 @@ strongroom_library(sr_restore_tests
     SOURCES restore_test/restore_test_results.c restore_test/restore_test_run.c restore_test/restore_tests.c
     LINK sr_backup_metrics sr_restore sr_config)
 # Connects both to the daemon.
-strongroom_library(sr_backups
-    SOURCES backups.c
+strongroom_library(sr_backup_manager
+    SOURCES manager.c
     LINK sr_backup_jobs sr_restore_tests)

@@ -32,7 +32,7 @@ struct sr_backup_env {
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
     enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
     /* Called when a full backup is recorded in the catalog; may block. Optional. */
-    void (*on_full_backup)(void *arg, const char *target, uint64_t sequence);
+    void (*on_full_backup)(void *arg);
     /* Starts flushing the state up to the applied entry @index. Optional. */
     void (*flush)(void *arg, uint64_t index);
     /* Stops the node, or makes it follow the successor in @lineage. Only for a cluster with
@@ -55,5 +55,13 @@ struct sr_backup_context {
     uint8_t recovery_keys_id[SR_KEY_ID_BYTES]; /* one id for all recovery keys together */
     atomic_bool stopping;
 };
+
+/* Returns the keys for which new objects are encrypted. The result borrows from both arguments. */
+static inline struct sr_archive_keyring sr_backup_keyring(const struct sr_backup_context *context,
+                                                          const struct sr_backup_secret *secret)
+{
+    return (struct sr_archive_keyring){
+        .secret = secret, .recovery = context->recovery, .recovery_count = context->recovery_count};
+}
 
 #endif

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/backup/job_internal.h"
+#include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
 #include "storage/state/history/time_search.h"
 
@@ -40,12 +40,11 @@ static int find_newer(struct sr_target *target, struct sr_object_parts *newest, 
     }
     size_t length = strlen(prefix);
     uint64_t first = newest->sequence / BLOCK_SEQUENCES;
-    int status = SR_OK;
-    for (uint64_t block = first; status == SR_OK && block <= first + 1; block++) {
+    for (uint64_t block = first; block <= first + 1; block++) {
         (void)snprintf(prefix + length, sizeof(prefix) - length, "%07" PRIu64, block);
-        status = sr_target_list(target, prefix, keep_newest, newest, err);
+        SR_TRY(sr_target_list(target, prefix, keep_newest, newest, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* @last: the sequence of the last such backup in the catalog; 0: none. */
@@ -56,38 +55,40 @@ static bool is_of_another_history(struct sr_store *store, const Strongroom__Mani
            (last != 0 && body->previous != NULL && body->previous->sequence > last);
 }
 
-static int check_chain(const struct sr_backup_job *job, const struct sr_backup *backup,
+static int check_chain(const struct sr_backup_job *job, const struct attempt *attempt,
                        enum sr_archive_kind kind, struct sr_err *err)
 {
     const Strongroom__BackupChain *chain =
-        sr_backup_chain(backup->catalog, job->config->name, kind);
+        sr_backup_chain(attempt->catalog, job->config->name, kind);
     uint64_t last = chain != NULL ? chain->last_sequence : 0;
     struct sr_object_parts newest = {
-        .cluster_id = backup->prefix_id, .kind = kind, .sequence = last};
-    int status = find_newer(job->target, &newest, err);
-    if (status != SR_OK || newest.sequence == last) {
-        return status;
+        .cluster_id = attempt->prefix_id, .kind = kind, .sequence = last};
+    SR_TRY(find_newer(job->target, &newest, err));
+    if (newest.sequence == last) {
+        return SR_OK;
     }
-    struct sr_manifest *manifest = NULL;
-    status = sr_prefix_read_own(job->target, &newest, backup->catalog, job->config->name, &manifest,
-                                err);
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    int status = sr_prefix_read_own(job->target, &newest, attempt->catalog, job->config->name,
+                                    &manifest, err);
     /* The catalog is as recent as the claim. Another member may have made backups since. */
-    uint64_t claimed_ms =
-        sr_backup_claim(backup->catalog, job->config->name, job->kind)->started_ms;
-    if (manifest != NULL && manifest->body->finished_ms < claimed_ms &&
+    if (manifest != NULL && manifest->body->finished_ms < attempt->claim->started_ms &&
         is_of_another_history(job->context->store, manifest->body, last)) {
-        status = sr_err_set(
+        return sr_err_set(
             err, SR_CORRUPT,
             "the voters were rolled back (docs/operations/diverged.md): %s is of another history",
             manifest->body->object);
     }
-    sr_manifest_free(manifest);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-int job_check_history(const struct sr_backup_job *job, const struct sr_backup *backup,
-                      struct sr_err *err)
+int attempt_check_target(struct attempt *attempt, struct sr_err *err)
 {
-    int status = check_chain(job, backup, SR_ARCHIVE_FULL, err);
-    return status == SR_OK ? check_chain(job, backup, SR_ARCHIVE_INCREMENTAL, err) : status;
+    struct sr_backup_job *job = attempt->job;
+    if (!job->probed) {
+        SR_TRY(attempt_at_target(attempt, sr_target_probe(job->target, true, err)));
+        SR_TRY(attempt_at_target(attempt, check_chain(job, attempt, SR_ARCHIVE_FULL, err)));
+        SR_TRY(attempt_at_target(attempt, check_chain(job, attempt, SR_ARCHIVE_INCREMENTAL, err)));
+        job->probed = true;
+    }
+    return SR_OK;
 }

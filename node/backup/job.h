@@ -26,10 +26,10 @@
 #ifndef SR_NODE_BACKUP_JOB_H
 #define SR_NODE_BACKUP_JOB_H
 
-#include "node/backup/backup.h"
 #include "node/backup/context.h"
 #include "node/backup/erasure/subject_keys.h"
 #include "node/backup/metrics.h"
+#include "storage/backup/manifest.h"
 
 struct sr_backup_job {
     const struct sr_backup_context *context;

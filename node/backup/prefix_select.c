@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "node/backup/job_internal.h"
+#include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
 #include "node/backup/related/related.h"
 #include "storage/encryption/aead.h"
@@ -32,34 +32,30 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
     uint64_t prefix_id = 0;
     sr_random_bytes(&prefix_id, sizeof(prefix_id));
     prefix_id |= 1;
-    int status = propose_prefix(job, claim, prefix_id, 0, err);
-    if (status == SR_OK) {
-        sr_log(SR_LOG_WARN, "backup",
-               "target contains backups of another cluster; using a separate prefix",
-               "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id,
-               prefix_id);
-    }
-    return status;
+    SR_TRY(propose_prefix(job, claim, prefix_id, 0, err));
+    sr_log(SR_LOG_WARN, "backup",
+           "target contains backups of another cluster; using a separate prefix",
+           "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id,
+           prefix_id);
+    return SR_OK;
 }
 
-int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
-                      const Strongroom__BackupClaim *claim, struct sr_err *err)
+int attempt_select_prefix(const struct attempt *attempt, struct sr_err *err)
 {
+    const struct sr_backup_job *job = attempt->job;
+    const Strongroom__BackupCatalog *catalog = attempt->catalog;
     const char *name = job->config->name;
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
-    uint64_t prefix_id = sr_backup_prefix_id(catalog, name, job->context->cluster_id);
     struct sr_prefix_contents found = {0};
     if (chain == NULL || chain->last_sequence != 0 || chain->prefix_id != 0) {
         return SR_OK;
     }
-    int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);
-    if (status == SR_OK && job->kind == SR_ARCHIVE_FULL) {
-        status = sr_related_add_predecessors(job->context, catalog, job->config->name, err);
+    SR_TRY(sr_prefix_scan(job->target, attempt->prefix_id, job->kind, catalog, &found, err));
+    if (job->kind == SR_ARCHIVE_FULL) {
+        SR_TRY(sr_related_add_predecessors(job->context, catalog, job->config->name, err));
     }
-    if (status == SR_OK && found.has_foreign) {
-        status = choose_new_prefix(job, claim, prefix_id, err);
-    } else if (status == SR_OK) {
-        status = propose_prefix(job, claim, prefix_id, found.highest, err);
+    if (found.has_foreign) {
+        return choose_new_prefix(job, attempt->claim, attempt->prefix_id, err);
     }
-    return status;
+    return propose_prefix(job, attempt->claim, attempt->prefix_id, found.highest, err);
 }

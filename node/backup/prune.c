@@ -18,14 +18,16 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/backup/job_internal.h"
+#include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
 #include "node/backup/retention.h"
 #include "storage/state/audit/audit.h"
 
-#define DAY_MS    UINT64_C(86400000)
+#define DAY_MS UINT64_C(86400000)
 
-#define BATCH_MAX 512
+/* Incomplete uploads older than this are considered abandoned. */
+#define CLEAN_AGE_MS UINT64_C(86400000)
+#define BATCH_MAX    512
 
 struct prune {
     struct sr_backup_job *job;
@@ -402,4 +404,23 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);
     sr_free(prune.list);
+}
+
+void attempt_prune(const struct attempt *attempt)
+{
+    struct sr_backup_job *job = attempt->job;
+    const char *name = job->config->name;
+    struct sr_err err = {0};
+    uint64_t count = 0;
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(attempt->prefix_id, job->kind, prefix);
+    prefix[strcspn(prefix, "/") + 1] = 0; /* covers full and incremental backups */
+    if (sr_target_clean(job->target, prefix, CLEAN_AGE_MS, &count, &err) != SR_OK) {
+        sr_log(SR_LOG_WARN, "backup", "failed to clean up incomplete uploads; ignoring",
+               "target=%s reason=\"%s\"", name, err.text);
+    } else if (count > 0) {
+        sr_log(SR_LOG_INFO, "backup", "incomplete uploads aborted", "target=%s count=%" PRIu64,
+               name, count);
+    }
+    sr_backup_job_prune(job);
 }

@@ -122,6 +122,7 @@ struct sr_manifest {
 int sr_manifest_open(struct sr_bytes file, const struct sr_manifest_expect *expect,
                      struct sr_manifest **ret, struct sr_err *err);
 void sr_manifest_free(struct sr_manifest *manifest); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_manifest_free, struct sr_manifest *);
 
 /* Check that an archive is the one that @manifest describes: its header (from
  * sr_archive_reader_header or sr_archive_peek), its totals, and the digest of its bytes.

@@ -13,7 +13,7 @@ add_library(simulation STATIC
     backup/backup.c backup/erasures.c backup/restores.c backup/target.c
     workload/clients.c workload/clients_read.c workload/leases.c workload/locks.c workload/request.c
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
-target_link_libraries(simulation PUBLIC sr_api sr_backups sr_controller sr_config sr_consensus_core sr_archive
+target_link_libraries(simulation PUBLIC sr_api sr_backup_manager sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)
 # The simulator replaces these functions (tests/wrap.h).
 foreach(function sr_clock_monotonic_ns sr_clock_wall_ms getrandom sr_view_open

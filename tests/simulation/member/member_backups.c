@@ -4,7 +4,7 @@
  * erasure.
  */
 #include "base/alloc.h"
-#include "node/backup/backups.h"
+#include "node/backup/manager.h"
 #include "node/cluster/backup_secret.h"
 #include "node/cluster/erasure.h"
 #include "proto/command.h"
@@ -14,7 +14,7 @@
 
 struct member_backups {
     struct sr_config config;
-    struct sr_backups *jobs;
+    struct sr_backup_manager *jobs;
     struct sr_proposer *proposer;
     pthread_t controller;
 };
@@ -71,12 +71,12 @@ void member_backups_start(struct member *member)
     backups->config.data_dir = member->dir;
     backups->config.name = strrchr(member->dir, '/') + 1;
     threads_enter(member);
-    struct sr_backups_setup *setup = NULL;
-    backups->jobs =
-        sr_backups_new(&backups->config, &member->place, member->store, &member->api.origins);
-    sr_check(sr_backups_prepare(backups->jobs, &backups->config, &setup, &err) == SR_OK);
-    sr_backups_start(backups->jobs, member->api.context.consensus);
-    sr_backups_switch(backups->jobs, setup);
+    struct sr_backup_setup *setup = NULL;
+    backups->jobs = sr_backup_manager_new(&backups->config, &member->place, member->store,
+                                          &member->api.origins);
+    sr_check(sr_backup_manager_prepare(backups->jobs, &backups->config, &setup, &err) == SR_OK);
+    sr_backup_manager_start(backups->jobs, member->api.context.consensus);
+    sr_backup_manager_switch(backups->jobs, setup);
     backups->proposer = sr_proposer_new(&member->api.origins);
     sr_proposer_start(backups->proposer, member->api.context.consensus);
     sr_check(pthread_create(&backups->controller, NULL, run_controller, member) == 0);
@@ -90,9 +90,9 @@ void member_backups_stop(struct member *member)
         return;
     }
     threads_enter(member);
-    sr_backups_stop(backups->jobs);
+    sr_backup_manager_stop(backups->jobs);
     sr_check(pthread_join(backups->controller, NULL) == 0);
-    sr_backups_free(backups->jobs);
+    sr_backup_manager_free(backups->jobs);
     sr_proposer_free(backups->proposer);
     threads_enter(NULL);
     threads_close(member);

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Records an uploaded backup in the catalog. A proposal can commit although no result arrives, so
+ * the local catalog decides the outcome.
+ */
+#include "base/check.h"
+#include "base/clock.h"
+#include "node/backup/attempt.h"
+#include <string.h>
+
+#define PAUSE_MS 100
+
+/* The state of a backup in the local catalog. */
+enum outcome {
+    OUTCOME_NOT_RECORDED, /* no backup with its sequence or a later one was completed */
+    OUTCOME_RECORDED,     /* the backup is in the catalog */
+    OUTCOME_UNKNOWN       /* later backups hide whether this one was completed */
+};
+
+static bool is_hash(const struct attempt *attempt, const ProtobufCBinaryData *hash)
+{
+    return hash->len == SR_MANIFEST_HASH_BYTES &&
+           memcmp(hash->data, attempt->manifest_sha256, SR_MANIFEST_HASH_BYTES) == 0;
+}
+
+static enum outcome outcome_of(const struct attempt *attempt)
+{
+    const struct sr_backup_job *job = attempt->job;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    const char *name = job->config->name;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
+    const Strongroom__BackupEntry *entry = sr_backup_entry(catalog, name, attempt->claim->sequence);
+    if (job->kind == SR_ARCHIVE_FULL && entry != NULL &&
+        is_hash(attempt, &entry->manifest_sha256)) {
+        return OUTCOME_RECORDED;
+    }
+    if (chain == NULL || chain->last_sequence < attempt->claim->sequence) {
+        return OUTCOME_NOT_RECORDED;
+    }
+    return chain->last_sequence == attempt->claim->sequence &&
+                   is_hash(attempt, &chain->last_manifest_sha256)
+               ? OUTCOME_RECORDED
+               : OUTCOME_UNKNOWN;
+}
+
+bool attempt_is_unrecorded(const struct attempt *attempt)
+{
+    return outcome_of(attempt) == OUTCOME_NOT_RECORDED;
+}
+
+static bool is_final_error(enum sr_api_error error)
+{
+    return error == SR_API_BACKUP_CLAIM_LOST || error == SR_API_BACKUP_CATALOG_FULL ||
+           error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG;
+}
+
+static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
+{
+    return (ProtobufCBinaryData){.data = data, .len = size};
+}
+
+/* Repeats the proposal until its outcome is known, or the node shuts down. */
+static int propose_completion(struct attempt *attempt, bool keep_claim, struct sr_err *err)
+{
+    const struct sr_backup_job *job = attempt->job;
+    sr_check(attempt->is_uploaded);
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupComplete done = STRONGROOM__BACKUP_COMPLETE__INIT;
+    uint8_t keys[SR_KEY_ID_BYTES];
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE;
+    change.complete = &done;
+    done.number = attempt->claim->number;
+    done.archive_id = bytes_of(attempt->info.header.id, SR_ARCHIVE_ID_BYTES);
+    done.manifest_sha256 = bytes_of(attempt->manifest_sha256, SR_MANIFEST_HASH_BYTES);
+    done.until_revision = attempt->info.header.revision;
+    done.index = attempt->info.header.index;
+    done.size = attempt->info.bytes;
+    done.finished_ms = attempt->finished_ms;
+    done.newest_change_ms = attempt->newest_change_ms;
+    done.locked_until_ms = attempt->locked_until_ms;
+    done.state_hash = bytes_of(attempt->info.keyed_state, sizeof(attempt->info.keyed_state));
+    done.keep_claim = keep_claim;
+    done.audit_until = attempt->info.audit.head.number;
+    done.audit_expired = attempt->audit_expired;
+    done.since_revision = attempt->info.header.since;
+    memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
+    done.keys = bytes_of(keys, sizeof(keys));
+    for (;;) {
+        enum sr_api_error error = job_propose(job, &change);
+        if (error == SR_API_NONE || outcome_of(attempt) == OUTCOME_RECORDED) {
+            return SR_OK;
+        }
+        if (is_final_error(error)) {
+            return sr_err_set(err, SR_REJECTED, "%s", sr_api_error_text(error));
+        }
+        if (error == SR_API_STOPPED || atomic_load(&job->context->stopping)) {
+            return sr_err_set(err, SR_CLOSED, "node is shutting down");
+        }
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+    }
+}
+
+int attempt_record(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_backup_job *job = attempt->job;
+    const struct sr_backup_env *env = &job->context->env;
+    bool keep_claim =
+        job->kind == SR_ARCHIVE_INCREMENTAL && env->rank(env->arg) == SR_RANK_FOLLOWER;
+    attempt->phase = ATTEMPT_RECORDING;
+    SR_TRY(propose_completion(attempt, keep_claim, err));
+    if (!keep_claim) {
+        atomic_store(&job->claim_number, 0);
+    }
+    return SR_OK;
+}

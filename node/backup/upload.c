@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Uploads the objects of one backup. The archive is streamed from the store through its digests to
+ * the target, without a local file.
+ */
+#include "base/check.h"
+#include "base/clock.h"
+#include "node/backup/attempt.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+/* ---- The sink ---- */
+
+/* The archive's name contains its revision, which is known only from its header. The upload
+ * therefore starts once the header has been written. */
+struct upload {
+    struct attempt *attempt;
+    struct sr_target_put *handle;
+    struct sr_buf head; /* the first bytes, until the header is complete */
+};
+
+static void upload_close(struct upload *upload)
+{
+    sr_target_put_abort(upload->handle);
+    sr_buf_close(&upload->head);
+}
+
+static int start_upload(struct upload *upload, struct sr_err *err)
+{
+    struct attempt *attempt = upload->attempt;
+    struct sr_archive_header header;
+    SR_TRY(sr_archive_peek(upload->head.data, upload->head.size, &header, err));
+    sr_object_name(attempt->prefix_id, attempt->job->kind, attempt->claim->sequence,
+                   header.revision, SR_OBJECT_ARCHIVE, attempt->archive_name);
+    sr_object_name(attempt->prefix_id, attempt->job->kind, attempt->claim->sequence,
+                   header.revision, SR_OBJECT_MANIFEST, attempt->manifest_name);
+    struct sr_target_put_options options = {.retain_until_ms = attempt->locked_until_ms};
+    SR_TRY(
+        attempt_at_target(attempt, sr_target_put_begin(attempt->job->target, attempt->archive_name,
+                                                       &options, &upload->handle, err)));
+    return attempt_at_target(
+        attempt, sr_target_put_write(upload->handle, upload->head.data, upload->head.size, err));
+}
+
+static int check_claim(const struct sr_backup_job *job, struct sr_err *err)
+{
+    return atomic_load(&job->claim_lost)
+               ? sr_err_set(err, SR_CLOSED, "backup claim lost to another member")
+               : SR_OK;
+}
+
+static int upload_bytes(void *arg, const void *data, size_t size, struct sr_err *err)
+{
+    struct upload *upload = arg;
+    struct attempt *attempt = upload->attempt;
+    SR_TRY(check_claim(attempt->job, err));
+    if (atomic_load(&attempt->job->context->stopping)) {
+        return sr_err_set(err, SR_CLOSED, "node is shutting down");
+    }
+    atomic_fetch_add_explicit(&attempt->job->metrics.progress_bytes, size, memory_order_relaxed);
+    if (upload->handle == NULL) {
+        sr_buf_append(&upload->head, data, size);
+        return upload->head.size < SR_ARCHIVE_HEADER_BYTES ? SR_OK : start_upload(upload, err);
+    }
+    return attempt_at_target(attempt, sr_target_put_write(upload->handle, data, size, err));
+}
+
+/* ---- The archive ---- */
+
+static int read_and_encrypt(struct attempt *attempt, const struct sr_archive_sink *sink,
+                            struct sr_err *err)
+{
+    const struct sr_backup_context *context = attempt->job->context;
+    struct sr_archive_keyring keyring = sr_backup_keyring(context, attempt->secret);
+    struct sr_archive_keys keys = sr_archive_keys_of(&keyring);
+    struct sr_archive_options options = {.keys = &keys, .cluster_id = attempt->prefix_id};
+    if (attempt->job->kind == SR_ARCHIVE_FULL) {
+        return sr_archive_write_full(context->store, &options, sink, &attempt->info, err);
+    }
+    options.audit_since =
+        sr_backup_audit_since(attempt->catalog, attempt->job->config->name, attempt->since);
+    return sr_archive_write_incremental(context->store, attempt->since, 0, &options, sink,
+                                        &attempt->info, err);
+}
+
+static int stream(struct attempt *attempt, struct sr_err *err)
+{
+    SR_AUTO(upload_close) struct upload upload = {.attempt = attempt};
+    struct sr_archive_sink sink = {.put = upload_bytes, .arg = &upload};
+    sr_archive_digest_free(attempt->digest);
+    attempt->digest = sr_archive_digest_new(&sink);
+    SR_TRY(read_and_encrypt(attempt, sr_archive_digest_sink(attempt->digest), err));
+    sr_check(upload.handle != NULL);
+    SR_TRY(attempt_at_target(attempt, sr_target_put_finish(SR_TAKE(upload.handle), NULL, err)));
+    attempt->is_uploaded = true;
+    return sr_archive_digest_end(attempt->digest, &attempt->digests, err);
+}
+
+/* Starts a new chain at the newest full backup, because the revisions after the last incremental
+ * backup have been compacted. Returns false if the full one is not newer. */
+static bool restart_chain(struct attempt *attempt)
+{
+    int64_t rejected_since = attempt->since;
+    atomic_store(&attempt->job->compacted, true);
+    return job_since(attempt->job, attempt->catalog, &attempt->since) &&
+           attempt->since > rejected_since;
+}
+
+/* ---- Stages ---- */
+
+int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_backup_job *job = attempt->job;
+    if (sr_store_backup_secret(job->context->store, &attempt->secret, err) != SR_OK) {
+        return sr_err_set(err, SR_AGAIN, "the cluster has no backup secret yet");
+    }
+    attempt->started_ms = sr_clock_wall_ms();
+    if (job->config->object_lock_mode != SR_TARGET_LOCK_NONE) {
+        attempt->locked_until_ms = attempt->started_ms + job->config->object_lock_days * DAY_MS;
+    }
+    return attempt_at_target(attempt,
+                             sr_key_uploader_ensure(&job->keys, job->kind == SR_ARCHIVE_FULL, err));
+}
+
+int attempt_stream_archive(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_backup_job *job = attempt->job;
+    int status = stream(attempt, err);
+    if (attempt_is_compacted(attempt, status) && restart_chain(attempt)) {
+        status = stream(attempt, err);
+    }
+    SR_TRY(status);
+    if (sr_key_uploader_is_stale(&job->keys, attempt->info.header.index)) {
+        SR_TRY(attempt_at_target(attempt, sr_key_uploader_ensure(&job->keys, false, err)));
+    }
+    return check_claim(job, err);
+}
+
+int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_target_put_options options = {.retain_until_ms = attempt->locked_until_ms};
+    return attempt_at_target(attempt,
+                             sr_target_put_bytes(attempt->job->target, attempt->manifest_name,
+                                                 attempt->manifest.data, attempt->manifest.size,
+                                                 &options, err));
+}
+
+void attempt_discard(const struct attempt *attempt)
+{
+    sr_check(attempt->is_uploaded); /* otherwise its names may belong to another backup */
+    struct sr_err ignored = {0};
+    int status = sr_target_remove(attempt->job->target, attempt->manifest_name, &ignored);
+    /* If the manifest cannot be removed, keep its archive too. Pruning removes both later. */
+    if (status == SR_OK || status == SR_NOT_FOUND) {
+        (void)sr_target_remove(attempt->job->target, attempt->archive_name, &ignored);
+    }
+}
