@@ -12,7 +12,7 @@ strongroom_library(sr_owner_lookup
     LINK sr_restore sr_config)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES attempt.c audit_mover.c claim.c existence_check.c history_check.c job.c job_due.c
+    SOURCES attempt.c audit_mover.c claim.c context.c existence_check.c history_check.c job.c job_due.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
         erasure/subject_keys.c
         related/objects.c related/ownership.c related/related.c
@@ -20,7 +20,7 @@ strongroom_library(sr_backup_jobs
 # Restore tests.
 strongroom_library(sr_restore_tests
     SOURCES restore_test/restore_test_results.c restore_test/restore_test_run.c restore_test/restore_tests.c
-    LINK sr_backup_metrics sr_restore sr_config)
+    LINK sr_backup_jobs)
 # Connects both to the daemon.
 strongroom_library(sr_backup_manager
     SOURCES manager.c

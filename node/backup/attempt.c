@@ -4,10 +4,12 @@
  * After a failure, the claim is released, so that other members can retry.
  */
 #include "node/backup/attempt.h"
+
+#include <inttypes.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include <inttypes.h>
 
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000

@@ -44,7 +44,7 @@ struct attempt {
     char archive_name[SR_OBJECT_NAME_BYTES_MAX];
     char manifest_name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_archive_info info;
-    struct sr_archive_digest *digest;  /* owned */
+    struct sr_archive_digest *digest;  /* owned; finished after the upload */
     struct sr_archive_digests digests; /* points into the digest */
     bool is_uploaded;
 

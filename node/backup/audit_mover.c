@@ -14,7 +14,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/audit/checkpoint.h"
-#include "storage/backup/owner.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
@@ -35,18 +34,13 @@ int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_con
                         struct sr_err *err)
 {
     const struct sr_config_backup *config = context->config;
-    int status = SR_OK;
     mover->context = context;
-    for (unsigned i = 0; status == SR_OK && i < config->targets_count; i++) {
-        struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);
+    for (unsigned i = 0; i < config->targets_count; i++) {
         struct sr_mover_target *to = &mover->targets[i];
-        status = sr_target_open(&target, &to->target, err);
-        if (status == SR_OK) {
-            status = sr_config_open_subject_keys(config, &config->targets[i], &to->keys, err);
-            sr_owner_guard(to->target, to->keys, context->cluster_id);
-        }
+        SR_TRY(sr_backup_open_target(config, &config->targets[i], context->cluster_id, &to->target,
+                                     &to->keys, err));
     }
-    return status;
+    return SR_OK;
 }
 
 void sr_audit_mover_cancel(struct sr_audit_mover *mover)
@@ -77,6 +71,12 @@ struct move {
     struct sr_buf blocks;
     uint64_t newest_ms;
 };
+
+static void move_close(struct move *move)
+{
+    sr_backup_secret_free(move->secret);
+    sr_buf_wipe(&move->blocks);
+}
 
 /* Finds the last audit entry that is backed up at every target. SR_REJECTED: a target is missing
  * from this member's configuration. */
@@ -111,6 +111,24 @@ static void keep_newest(void *arg, const struct sr_audit_entry *entry)
     *newest_ms = entry->time_ms > *newest_ms ? entry->time_ms : *newest_ms;
 }
 
+static int read_blocks(struct sr_view *view, uint64_t until, size_t bytes, struct move *move,
+                       struct sr_err *err)
+{
+    SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    struct sr_audit_block block;
+    sr_buf_reserve(&move->blocks, bytes + SR_AUDIT_BLOCK_BYTES_MAX + sizeof(uint32_t));
+    for (size_t i = 0; i < SR_AUDIT_PRUNE_BLOCKS_MAX && move->blocks.size < bytes; i++) {
+        if (cursor.at.number >= until || cursor.at.number >= cursor.span.head.number) {
+            return sr_err_set(err, SR_AGAIN, "the oldest entries are not backed up yet");
+        }
+        SR_TRY(sr_audit_next(&cursor, &block, err));
+        sr_audit_block_pack(&block, &move->blocks);
+        SR_TRY(sr_audit_block_each(&block, keep_newest, &move->newest_ms, err));
+    }
+    move->span = (struct sr_audit_span){cursor.span.base, cursor.at};
+    return SR_OK;
+}
+
 /* Read the oldest blocks. SR_AGAIN: those up to the entry @until do not fill a segment. */
 static int read_segment(struct sr_store *store, uint64_t until, struct move *move,
                         struct sr_err *err)
@@ -120,25 +138,8 @@ static int read_segment(struct sr_store *store, uint64_t until, struct move *mov
     bytes = bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes;
     bytes = bytes > SEGMENT_BYTES_MAX ? SEGMENT_BYTES_MAX : bytes;
     struct sr_view *view = NULL;
-    int status = sr_view_open(store, &view, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
-    struct sr_audit_block block;
-    sr_buf_reserve(&move->blocks, bytes + SR_AUDIT_BLOCK_BYTES_MAX + sizeof(uint32_t));
-    for (size_t i = 0;
-         status == SR_OK && i < SR_AUDIT_PRUNE_BLOCKS_MAX && move->blocks.size < bytes; i++) {
-        status = cursor.at.number < until && cursor.at.number < cursor.span.head.number
-                     ? sr_audit_next(&cursor, &block, err)
-                     : sr_err_set(err, SR_AGAIN, "the oldest entries are not backed up yet");
-        if (status == SR_OK) {
-            sr_audit_block_pack(&block, &move->blocks);
-            status = sr_audit_block_each(&block, keep_newest, &move->newest_ms, err);
-        }
-    }
-    move->span = (struct sr_audit_span){cursor.span.base, cursor.at};
-    sr_audit_cursor_close(&cursor);
+    SR_TRY(sr_view_open(store, &view, err));
+    int status = read_blocks(view, until, bytes, move, err);
     sr_view_close(view);
     return sr_store_fail_if_corrupt(store, status, err);
 }
@@ -149,18 +150,17 @@ static int encrypt_segment(const struct move *move, const struct sr_archive_keyr
                            struct sr_err *err)
 {
     char name[SR_TARGET_NAME_MAX];
-    int status = SR_OK;
     sr_buf_reserve(file, move->blocks.size + SR_ARCHIVE_WRAPPED_BYTES_MAX);
     /* The signed name contains the size, so the first pass only measures it. */
-    for (int pass = 0; status == SR_OK && pass < 2; pass++) {
+    for (int pass = 0; pass < 2; pass++) {
         segment->size = file->size;
         sr_audit_segment_name(segment, name);
         sr_buf_clear(file);
         sr_buf_append(file, move->blocks.data, move->blocks.size);
-        status = sr_object_encrypt(name, ring, move->catalog, file, err);
+        SR_TRY(sr_object_encrypt(name, ring, move->catalog, file, err));
     }
-    sr_check(status != SR_OK || file->size == segment->size);
-    return status;
+    sr_check(file->size == segment->size);
+    return SR_OK;
 }
 
 /* Upload the segment to the target at @index. Then download it, and verify and decrypt it. */
@@ -170,9 +170,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     const struct sr_backup_context *context = mover->context;
     const struct sr_config_target *config = &context->config->targets[index];
     struct sr_mover_target *to = &mover->targets[index];
-    const struct sr_archive_keyring ring = {.secret = move->secret,
-                                            .recovery = context->recovery,
-                                            .recovery_count = context->recovery_count};
+    const struct sr_archive_keyring ring = sr_backup_keyring(context, move->secret);
     struct sr_audit_segment segment = {
         .prefix_id = sr_backup_prefix_id(move->catalog, config->name, context->cluster_id),
         .last = move->span.head.number,
@@ -183,7 +181,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     struct sr_target_put_options options = {.replace = true};
     char name[SR_TARGET_NAME_MAX];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    struct sr_buf file = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
     if (config->object_lock_mode != SR_TARGET_LOCK_NONE) {
         options.retain_until_ms = sr_clock_wall_ms() + config->object_lock_days * DAY_MS;
     }
@@ -192,21 +190,19 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     /* A retry must not add a version, which the bucket may keep for the audit retention. */
     if (memcmp(&to->uploaded, &segment, sizeof(segment)) == 0 &&
         sr_object_get(to->target, name, fingerprint, &ring, &file, err) == SR_OK) {
-        sr_buf_wipe(&file);
         return SR_OK;
     }
-    int status = to->probed ? SR_OK : sr_target_probe(to->target, false, err);
-    to->probed = status == SR_OK;
-    status = status == SR_OK ? encrypt_segment(move, &ring, &segment, &file, err) : status;
+    to->uploaded = (struct sr_audit_segment){0};
+    if (!to->probed) {
+        SR_TRY(sr_target_probe(to->target, false, err));
+        to->probed = true;
+    }
+    SR_TRY(encrypt_segment(move, &ring, &segment, &file, err));
     sr_audit_segment_name(&segment, name);
-    status = status == SR_OK
-                 ? sr_target_put_bytes(to->target, name, file.data, file.size, &options, err)
-                 : status;
-    status =
-        status == SR_OK ? sr_object_get(to->target, name, fingerprint, &ring, &file, err) : status;
-    to->uploaded = status == SR_OK ? segment : (struct sr_audit_segment){0};
-    sr_buf_wipe(&file);
-    return status;
+    SR_TRY(sr_target_put_bytes(to->target, name, file.data, file.size, &options, err));
+    SR_TRY(sr_object_get(to->target, name, fingerprint, &ring, &file, err));
+    to->uploaded = segment;
+    return SR_OK;
 }
 
 static int propose(const struct sr_backup_context *context, const struct move *move,
@@ -214,42 +210,36 @@ static int propose(const struct sr_backup_context *context, const struct move *m
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
-    struct sr_buf prune_record = {0};
-    int status = sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed,
-                                            &prune_record, err);
+    SR_AUTO(sr_buf_close) struct sr_buf prune_record = {0};
+    SR_TRY(sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed, &prune_record,
+                                      err));
     moved.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};
     moved.newest_ms = move->newest_ms;
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     change.move = &moved;
-    enum sr_api_error error =
-        status == SR_OK ? context->env.audit(context->env.arg, &change) : SR_API_NONE;
-    sr_buf_close(&prune_record);
-    return error == SR_API_NONE ? status
-                                : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
+    enum sr_api_error error = context->env.audit(context->env.arg, &change);
+    return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
 static int move_segment(struct sr_audit_mover *mover, const Strongroom__BackupCatalog *catalog,
                         struct sr_err *err)
 {
     const struct sr_backup_context *context = mover->context;
-    struct move move = {.catalog = catalog};
+    SR_AUTO(move_close) struct move move = {.catalog = catalog};
     uint64_t until = 0;
-    int status = find_backed_up(context->config, catalog, &until, err);
-    status = status == SR_OK ? read_segment(context->store, until, &move, err) : status;
-    status = status == SR_OK ? sr_store_backup_secret(context->store, &move.secret, err) : status;
-    for (unsigned i = 0; status == SR_OK && i < context->config->targets_count; i++) {
-        status = upload(mover, i, &move, err);
+    SR_TRY(find_backed_up(context->config, catalog, &until, err));
+    SR_TRY(read_segment(context->store, until, &move, err));
+    SR_TRY(sr_store_backup_secret(context->store, &move.secret, err));
+    for (unsigned i = 0; i < context->config->targets_count; i++) {
+        SR_TRY(upload(mover, i, &move, err));
     }
-    status = status == SR_OK ? propose(context, &move, err) : status;
-    if (status == SR_OK &&
-        sr_store_audit_span(context->store).base.number == move.span.head.number) {
+    SR_TRY(propose(context, &move, err));
+    if (sr_store_audit_span(context->store).base.number == move.span.head.number) {
         mover->base = move.span.head.number;
         sr_log(SR_LOG_INFO, "audit", "audit entries moved to the backup targets",
                "first=%" PRIu64 " last=%" PRIu64, move.span.base.number + 1, move.span.head.number);
     }
-    sr_backup_secret_free(move.secret);
-    sr_buf_wipe(&move.blocks);
-    return status;
+    return SR_OK;
 }
 
 static void move_if_due(struct sr_audit_mover *mover, const Strongroom__BackupCatalog *catalog)
@@ -312,15 +302,16 @@ int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint6
     struct expired expired = {.until = until};
     char name[SR_TARGET_NAME_MAX];
     (void)snprintf(name, sizeof(name), SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/", prefix_id);
+    *ret_done = false;
     int status = sr_target_list(target, name, add_expired, &expired, err);
-    status = status == SR_LIMIT ? SR_OK : status;
-    for (size_t i = 0; status == SR_OK && i < expired.count; i++) {
+    SR_TRY(status == SR_LIMIT ? SR_OK : status);
+    for (size_t i = 0; i < expired.count; i++) {
         sr_audit_segment_name(&expired.segments[i], name);
         status = sr_target_remove(target, name, err);
-        status = status == SR_NOT_FOUND ? SR_OK : status; /* already deleted by another member */
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status); /* already deleted by another member */
     }
-    *ret_done = status == SR_OK && expired.count < DELETE_BATCH;
-    return status;
+    *ret_done = expired.count < DELETE_BATCH;
+    return SR_OK;
 }
 
 uint64_t sr_audit_expired_until(const Strongroom__BackupCatalog *catalog, const char *target)

@@ -2,11 +2,12 @@
  *
  * Takes, renews, and releases the claim of a backup job. job.h describes the rules.
  */
+#include <inttypes.h>
+#include <string.h>
+
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/attempt.h"
-#include <inttypes.h>
-#include <string.h>
 
 /* ---- Taking ---- */
 

@@ -16,6 +16,7 @@
 #include "proto/subjects.pb-c.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backups.h"
+#include "storage/target/target.h"
 
 enum sr_backup_rank {
     SR_RANK_NONE,     /* a learner, leaderless, in a promotion, or a rehearsal: no backups */
@@ -63,5 +64,12 @@ static inline struct sr_archive_keyring sr_backup_keyring(const struct sr_backup
     return (struct sr_archive_keyring){
         .secret = secret, .recovery = context->recovery, .recovery_count = context->recovery_count};
 }
+
+/* Opens the target @config without connecting to it. It accepts writes only while @cluster_id owns
+ * it. @ret_keys is its subject_keys_url, or NULL if it has none. Close both in any case. Fails as
+ * sr_target_open. */
+int sr_backup_open_target(const struct sr_config_backup *backup,
+                          const struct sr_config_target *config, uint64_t cluster_id,
+                          struct sr_target **ret, struct sr_target **ret_keys, struct sr_err *err);
 
 #endif

@@ -69,8 +69,8 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(prefix_id, SR_ARCHIVE_FULL, prefix);
-    int status = sr_target_list(job->target, prefix, each_full, &seen, &err);
-    for (size_t i = 0; status == SR_OK && i < catalog->n_entry; i++) {
+    bool is_listed = sr_target_list(job->target, prefix, each_full, &seen, &err) == SR_OK;
+    for (size_t i = 0; is_listed && i < catalog->n_entry; i++) {
         const Strongroom__BackupEntry *entry = catalog->entry[i];
         bool missing = seen.types[i] != both;
         if (strcmp(entry->target, seen.target) == 0 && missing != (entry->missing_ms != 0)) {

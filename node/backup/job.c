@@ -7,7 +7,6 @@
 
 #include "base/clock.h"
 #include "node/backup/attempt.h"
-#include "storage/backup/owner.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/history/time_search.h"
 
@@ -17,22 +16,13 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
                        const struct sr_config_target *config, enum sr_archive_kind kind,
                        struct sr_err *err)
 {
-    struct sr_target_config target = sr_config_target_of(context->config, config);
     *job = (struct sr_backup_job){.context = context, .config = config, .kind = kind};
     sr_random_bytes(&job->token, sizeof(job->token));
     job->token |= 1; /* 0 is reserved */
-    int status = sr_target_open(&target, &job->target, err);
-    job->keys =
-        (struct sr_key_uploader){.context = context, .config = config, .target = job->target};
-    if (status == SR_OK) {
-        status =
-            sr_config_open_subject_keys(context->config, config, &job->keys.separate_target, err);
-    }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "backup target %s", config->name);
-        return status;
-    }
-    sr_owner_guard(job->target, job->keys.separate_target, context->cluster_id);
+    job->keys = (struct sr_key_uploader){.context = context, .config = config};
+    SR_TRY(sr_backup_open_target(context->config, config, context->cluster_id, &job->target,
+                                 &job->keys.separate_target, err));
+    job->keys.target = job->target;
     return SR_OK;
 }
 

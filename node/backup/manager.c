@@ -140,8 +140,8 @@ static int open_both(struct sr_backup_manager *manager, const struct sr_config *
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .env = env,
     };
-    int status = sr_backup_scheduler_open(&scheduler, &setup->scheduler, err);
-    return status == SR_OK ? sr_restore_tests_open(&tests, &setup->tests, err) : status;
+    SR_TRY(sr_backup_scheduler_open(&scheduler, &setup->scheduler, err));
+    return sr_restore_tests_open(&tests, &setup->tests, err);
 }
 
 int sr_backup_manager_prepare(struct sr_backup_manager *manager, const struct sr_config *config,

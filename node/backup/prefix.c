@@ -17,9 +17,9 @@ int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *p
                        struct sr_manifest **ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    struct sr_manifest *manifest = NULL;
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     struct sr_err ignored = {0};
-    uint8_t *data = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
     size_t size = 0;
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
@@ -30,11 +30,8 @@ int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *p
     if (status == SR_OK &&
         sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
         sr_backup_is_own_signer(catalog, manifest->public_key)) {
-        *ret = manifest;
-        manifest = NULL;
+        *ret = SR_TAKE(manifest);
     }
-    sr_manifest_free(manifest);
-    sr_free(data);
     /* An object that cannot be read counts as foreign. */
     return status == SR_REJECTED || status == SR_LIMIT || status == SR_IO ? SR_OK : status;
 }
@@ -158,18 +155,17 @@ static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_prefix_contents found = {0};
-    struct scan *scan = sr_zalloc(sizeof(*scan));
+    SR_AUTO_PTR(sr_free) struct scan *scan = sr_zalloc(sizeof(*scan));
     scan->found = &found;
     sr_object_prefix(prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
-    int status = sr_target_list(target, prefix, scan_object, scan, err);
-    if (status == SR_OK && scan->count > 0) {
+    SR_TRY(sr_target_list(target, prefix, scan_object, scan, err));
+    if (scan->count > 0) {
         enum sr_signer signer = SR_SIGNER_NONE;
-        status = sr_prefix_find_signer(target, &scan->list[(scan->count - 1) % SCANNED_MAX],
-                                       catalog, NULL, &signer, err);
+        SR_TRY(sr_prefix_find_signer(target, &scan->list[(scan->count - 1) % SCANNED_MAX], catalog,
+                                     NULL, &signer, err));
         *ret_foreign = signer == SR_SIGNER_FOREIGN;
     }
-    sr_free(scan);
-    return status;
+    return SR_OK;
 }
 
 /* Checks the full backups. Incremental ones have the same owner, and are checked only if there is
@@ -179,25 +175,23 @@ int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive
                    struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    struct scan *scan = sr_zalloc(sizeof(*scan));
+    SR_AUTO_PTR(sr_free) struct scan *scan = sr_zalloc(sizeof(*scan));
     *ret = (struct sr_prefix_contents){0};
     scan->found = ret;
     sr_object_prefix(prefix_id, kind, prefix);
-    int status = sr_target_list(target, prefix, scan_object, scan, err);
+    SR_TRY(sr_target_list(target, prefix, scan_object, scan, err));
     size_t count = scan->count < SCANNED_MAX ? scan->count : SCANNED_MAX;
-    for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->has_foreign && i < count;
-         i++) {
+    for (size_t i = 0; kind == SR_ARCHIVE_FULL && !ret->has_foreign && i < count; i++) {
         enum sr_signer signer = SR_SIGNER_NONE;
-        status = sr_prefix_find_signer(target, &scan->list[i], catalog, NULL, &signer, err);
+        SR_TRY(sr_prefix_find_signer(target, &scan->list[i], catalog, NULL, &signer, err));
         ret->has_foreign = signer == SR_SIGNER_FOREIGN;
     }
-    if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
+    if (kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
         /* A cluster has started a backup here, which may still be running. */
         ret->has_foreign = !sr_prefix_is_own_archive(target, &scan->last, catalog);
     }
-    if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {
-        status = check_incremental_owner(target, prefix_id, catalog, &ret->has_foreign, err);
+    if (kind == SR_ARCHIVE_FULL && ret->highest == 0) {
+        SR_TRY(check_incremental_owner(target, prefix_id, catalog, &ret->has_foreign, err));
     }
-    sr_free(scan);
-    return status;
+    return SR_OK;
 }

@@ -3,10 +3,11 @@
  * Records an uploaded backup in the catalog. A proposal can commit although no result arrives, so
  * the local catalog decides the outcome.
  */
+#include <string.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/backup/attempt.h"
-#include <string.h>
 
 #define PAUSE_MS 100
 

@@ -226,25 +226,15 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct sr_backup_job *full = &scheduler->jobs[2 * i];
         struct sr_backup_job *incremental = &scheduler->jobs[2 * i + 1];
-        int status = sr_backup_job_open(full, &scheduler->context, &config->targets[i],
-                                        SR_ARCHIVE_FULL, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_backup_job_open(full, &scheduler->context, &config->targets[i], SR_ARCHIVE_FULL,
+                                  err));
         scheduler->job_count++;
-        status = sr_backup_job_open(incremental, &scheduler->context, &config->targets[i],
-                                    SR_ARCHIVE_INCREMENTAL, err);
-        if (status == SR_OK) {
-            status = sr_related_open(&scheduler->related[i], &scheduler->context,
-                                     &config->targets[i], err);
-        }
-        if (status == SR_OK) {
-            status = sr_ownership_open(&scheduler->ownership[i], &scheduler->context,
-                                       &config->targets[i], err);
-        }
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_backup_job_open(incremental, &scheduler->context, &config->targets[i],
+                                  SR_ARCHIVE_INCREMENTAL, err));
+        SR_TRY(
+            sr_related_open(&scheduler->related[i], &scheduler->context, &config->targets[i], err));
+        SR_TRY(sr_ownership_open(&scheduler->ownership[i], &scheduler->context, &config->targets[i],
+                                 err));
         incremental->full = full;
         scheduler->job_count++;
     }
@@ -269,11 +259,8 @@ static int read_keys(struct sr_backup_context *context, struct sr_err *err)
     sr_check(context->config->recovery_keys_count <= SR_RECOVERY_KEYS_MAX); /* likewise */
     for (unsigned i = 0; i < context->config->recovery_keys_count; i++) {
         const char *text = context->config->recovery_keys[i];
-        int status = sr_recovery_public_parse(text, strlen(text),
-                                              &context->recovery[context->recovery_count++], err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_recovery_public_parse(text, strlen(text),
+                                        &context->recovery[context->recovery_count++], err));
     }
     return sr_recovery_keys_id(context->recovery, context->recovery_count,
                                context->recovery_keys_id, err);
@@ -282,6 +269,7 @@ static int read_keys(struct sr_backup_context *context, struct sr_err *err)
 int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
                              struct sr_backup_scheduler **ret, struct sr_err *err)
 {
+    SR_AUTO_PTR(sr_backup_scheduler_free)
     struct sr_backup_scheduler *scheduler = sr_zalloc(sizeof(*scheduler));
     struct sr_backup_context *context = &scheduler->context;
     context->config = options->config;
@@ -292,15 +280,9 @@ int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
     context->store = options->store;
     context->env = options->env;
     sr_schedule_init(&context->schedule, options->config, options->cluster_id);
-    int status = read_keys(context, err);
-    if (status == SR_OK) {
-        status = open_jobs(scheduler, err);
-    }
-    if (status != SR_OK) {
-        sr_backup_scheduler_free(scheduler);
-        return status;
-    }
-    *ret = scheduler;
+    SR_TRY(read_keys(context, err));
+    SR_TRY(open_jobs(scheduler, err));
+    *ret = SR_TAKE(scheduler);
     return SR_OK;
 }
 

@@ -36,6 +36,7 @@ void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler);
  * env must still work, and return promptly. Accepts NULL. */
 void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler);
 void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler); /* also stops; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_backup_scheduler_free, struct sr_backup_scheduler *);
 
 /* Thread-safe. Requests a full backup for each target, regardless of the schedule. Returns the
  * number of targets. */

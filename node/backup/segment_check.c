@@ -42,9 +42,10 @@ static int read_some(struct sr_segment_check *check, struct sr_audit_segment_rea
             break;
         }
         int status = sr_audit_segment_download(reader, segment, err);
-        if (status != SR_OK) {
-            return status == SR_CORRUPT ? SR_OK : status;
+        if (status == SR_CORRUPT) {
+            return SR_OK;
         }
+        SR_TRY(status);
         bytes += segment->size;
     }
     check->until_read = CHECKS_PER_READ - 1;
@@ -66,12 +67,12 @@ static void publish(struct sr_segment_check *check, const char *name,
 static int run_check(struct sr_segment_check *check, struct sr_audit_segment_reader *reader,
                      struct sr_audit_span moved, struct sr_err *err)
 {
-    int status = sr_audit_segments_find(reader, moved.base.number, &moved.head, err);
-    if (status == SR_OK && check->until_read == 0) {
+    SR_TRY(sr_audit_segments_find(reader, moved.base.number, &moved.head, err));
+    if (check->until_read == 0) {
         return read_some(check, reader, err);
     }
-    check->until_read -= status == SR_OK;
-    return status;
+    check->until_read--;
+    return SR_OK;
 }
 
 void sr_segment_check_step(struct sr_segment_check *check, const struct sr_backup_context *context,

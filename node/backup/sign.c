@@ -3,6 +3,8 @@
  * Builds and signs the manifest of an uploaded archive. It links to earlier manifests, so that a
  * restore notices a missing one.
  */
+#include <string.h>
+
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -10,7 +12,6 @@
 #include "storage/backup/signers.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/related.h"
-#include <string.h>
 
 /* Link to all full backups at the target, except the previous one, which has a field of its own. */
 static void fill_kept(const struct attempt *attempt, uint64_t previous,

@@ -16,6 +16,7 @@
 #ifndef SR_STORAGE_BACKUP_SUBJECT_KEYS_H
 #define SR_STORAGE_BACKUP_SUBJECT_KEYS_H
 
+#include "base/alloc.h"
 #include "proto/backup.pb-c.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/state/erasure/erasure.h"
@@ -35,9 +36,14 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name);
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret);
 
 struct sr_subject_keys_list {
-    struct sr_subject_keys_name *names; /* in order; release them with sr_free */
+    struct sr_subject_keys_name *names; /* in order */
     size_t count;
 };
+
+static inline void sr_subject_keys_list_close(struct sr_subject_keys_list *list)
+{
+    sr_free(list->names);
+}
 
 /* Replaces @list with the objects of all clusters of @lineage. SR_LIMIT, or the target's error. */
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,

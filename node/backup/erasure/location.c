@@ -37,31 +37,25 @@ static int create_id(struct sr_target *target, struct sr_err *err)
 int sr_key_location_read(const struct sr_config_target *config, struct sr_target *target,
                          bool may_create, struct sr_key_location *ret, struct sr_err *err)
 {
-    uint8_t *stored = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *stored = NULL;
     size_t size = 0;
     int status = sr_target_get_bytes(target, ID_OBJECT, OBJECT_BYTES_MAX, &stored, &size, err);
     if (status == SR_NOT_FOUND && may_create) {
-        status = create_id(target, err);
-        if (status == SR_OK) {
-            status = sr_target_get_bytes(target, ID_OBJECT, OBJECT_BYTES_MAX, &stored, &size, err);
-        }
+        SR_TRY(create_id(target, err));
+        status = sr_target_get_bytes(target, ID_OBJECT, OBJECT_BYTES_MAX, &stored, &size, err);
     }
-    if (status != SR_OK) {
-        return status;
-    }
-    struct sr_buf input = {0};
+    SR_TRY(status);
+    SR_AUTO(sr_buf_close) struct sr_buf input = {0};
     uint8_t digest[SR_SHA256_BYTES] = {0};
     set_name(config, target, ret);
     sr_buf_append(&input, ret->name, strlen(ret->name) + 1);
     sr_buf_append(&input, stored, size);
-    status = sr_sha256((struct sr_bytes){input.data, input.size}, digest, err);
+    SR_TRY(sr_sha256((struct sr_bytes){input.data, input.size}, digest, err));
     ret->id = sr_get_u64(digest);
     for (char *at = ret->name; *at != 0; at++) {
         *at = (char)(*at < ' ' || *at > '~' ? '?' : *at);
     }
-    sr_buf_close(&input);
-    sr_free(stored);
-    return status;
+    return SR_OK;
 }
 
 static int commit(const struct sr_backup_env *env, const Strongroom__ErasureChange *change,

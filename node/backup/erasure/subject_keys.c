@@ -103,20 +103,20 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
     (void)snprintf(
         prefix, sizeof(prefix), "%016" PRIx64 "/",
         sr_backup_prefix_id(round->catalog, uploader->config->name, round->desired.cluster_id));
-    int status = uploader->history_checked
-                     ? SR_OK
-                     : sr_target_list(uploader->target, prefix, track_max_revision, &revision, err);
-    if (status == SR_OK && !has_reached(round, index, revision)) {
-        status = catch_up(round, err);
+    if (!uploader->history_checked) {
+        SR_TRY(sr_target_list(uploader->target, prefix, track_max_revision, &revision, err));
     }
-    if (status == SR_OK && !has_reached(round, index, revision)) {
+    if (!has_reached(round, index, revision)) {
+        SR_TRY(catch_up(round, err));
+    }
+    if (!has_reached(round, index, revision)) {
         round->is_held = true;
         sr_subject_keys_name(&hold);
-        status = sr_target_put_bytes(round->key_target, hold.text, text, strlen(text),
-                                     &(struct sr_target_put_options){.replace = true}, err);
+        SR_TRY(sr_target_put_bytes(round->key_target, hold.text, text, strlen(text),
+                                   &(struct sr_target_put_options){.replace = true}, err));
     }
-    uploader->history_checked |= status == SR_OK;
-    return status;
+    uploader->history_checked = true;
+    return SR_OK;
 }
 
 /* Set round->is_held from the names in round->list. */
@@ -136,8 +136,8 @@ static int check_list(struct round *round, struct sr_err *err)
 /* Fill round->list, and set round->is_held. Returns SR_AGAIN or the target's error. */
 static int round_list(struct round *round, struct sr_err *err)
 {
-    int status = sr_subject_keys_list(round->key_target, round->desired.lineage, &round->list, err);
-    return status == SR_OK ? check_list(round, err) : status;
+    SR_TRY(sr_subject_keys_list(round->key_target, round->desired.lineage, &round->list, err));
+    return check_list(round, err);
 }
 
 /* ---- The location ---- */
@@ -148,20 +148,15 @@ static int record_location(struct round *round, struct sr_err *err)
 {
     struct sr_key_uploader *uploader = round->uploader;
     struct sr_key_location found;
-    int status = sr_key_location_read(uploader->config, round->key_target, true, &found, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_key_location_read(uploader->config, round->key_target, true, &found, err));
     const Strongroom__KeyCopy *copy = sr_erasure_copy(round->erasure_state, found.id);
     if (copy == NULL ||
         (found.id != uploader->location.id && strcmp(copy->target, uploader->config->name) != 0)) {
-        status = sr_key_location_record(&uploader->context->env, uploader->config, &found, 0, err);
+        SR_TRY(sr_key_location_record(&uploader->context->env, uploader->config, &found, 0, err));
     }
-    if (status == SR_OK) {
-        uploader->location = found;
-    }
+    uploader->location = found;
     /* The state that is stored with the keys must list their location. */
-    return status == SR_OK && copy == NULL ? superseded(round, err) : status;
+    return copy == NULL ? superseded(round, err) : SR_OK;
 }
 
 /* Returns the last erasure that waits neither for the target nor for this member's location. */
@@ -180,22 +175,21 @@ static int confirm_location(struct round *round, struct sr_err *err)
     struct sr_key_uploader *uploader = round->uploader;
     const struct sr_backup_env *env = &uploader->context->env;
     struct sr_key_location found;
-    int status = sr_key_location_read(uploader->config, round->key_target, false, &found, err);
-    if (status == SR_OK && found.id != uploader->location.id) {
-        status = sr_err_set(err, SR_AGAIN, "the storage at %s was replaced", found.name);
+    SR_TRY(sr_key_location_read(uploader->config, round->key_target, false, &found, err));
+    if (found.id != uploader->location.id) {
+        return sr_err_set(err, SR_AGAIN, "the storage at %s was replaced", found.name);
     }
-    if (status == SR_OK) {
-        status =
-            sr_key_location_record(env, uploader->config, &found, round->holders.on_members, err);
+    SR_TRY(sr_key_location_record(env, uploader->config, &found, round->holders.on_members, err));
+    if (uploader->separate_target == NULL || round->list.count > 0) {
+        return SR_OK;
     }
-    if (status != SR_OK || uploader->separate_target == NULL || round->list.count > 0) {
-        return status;
+    int status = sr_key_location_read(uploader->config, uploader->target, false, &found, err);
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
     }
-    status = sr_key_location_read(uploader->config, uploader->target, false, &found, err);
-    if (status == SR_OK && sr_erasure_copy(round->erasure_state, found.id) != NULL) {
-        status = sr_key_location_record_empty(env, &found, err);
-    }
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    SR_TRY(status);
+    bool is_holder = sr_erasure_copy(round->erasure_state, found.id) != NULL;
+    return is_holder ? sr_key_location_record_empty(env, &found, err) : SR_OK;
 }
 
 /* ---- Removing ---- */
@@ -248,42 +242,47 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
 /* Fill round->list with every stored version at @target. */
 static int list_versions(struct round *round, struct sr_target *target, struct sr_err *err)
 {
-    int status = sr_subject_keys_list_versions(target, round->desired.lineage, &round->list, err);
-    if (status == SR_OK && target == round->key_target && round->list.count == 0) {
-        status = sr_err_set(err, SR_FORMAT, "%s omits the current keys from its list of versions",
-                            sr_target_title(target));
+    SR_TRY(sr_subject_keys_list_versions(target, round->desired.lineage, &round->list, err));
+    if (target == round->key_target && round->list.count == 0) {
+        return sr_err_set(err, SR_FORMAT, "%s omits the current keys from its list of versions",
+                          sr_target_title(target));
     }
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "failed to verify that the old keys are deleted");
-    }
-    return target == round->key_target ? check_list(round, err) : SR_OK;
+    return SR_OK;
 }
 
 /* Remove unfinished uploads and all versions of older objects, until a listing shows none. */
-static void purge(struct round *round, struct sr_target *target, struct sr_err *problem)
+static int purge_versions(struct round *round, struct sr_target *target, struct sr_err *problem,
+                          struct sr_err *err)
 {
     char prefix[32];
     (void)snprintf(prefix, sizeof(prefix), SR_TARGET_KEYS_PREFIX "%016" PRIx64 "/",
                    round->desired.lineage);
-    struct sr_err err = {0};
-    int status = sr_target_clean(target, prefix, 0, NULL, &err);
-    for (int pass = 0; status == SR_OK; pass++) {
-        status = list_versions(round, target, &err);
-        if (status != SR_OK) {
-            break;
+    SR_TRY(sr_target_clean(target, prefix, 0, NULL, err));
+    for (int pass = 0; pass <= PURGE_PASSES_MAX; pass++) {
+        if (list_versions(round, target, err) != SR_OK) {
+            return sr_err_prefix(err, "failed to verify that the old keys are deleted");
+        }
+        if (target == round->key_target) {
+            SR_TRY(check_list(round, err));
         }
         remove_older(round, target, problem);
         if (problem->status != SR_OK || !round_has_older(round)) {
-            return;
-        }
-        if (pass == PURGE_PASSES_MAX) {
-            status = sr_err_set(
-                &err, SR_EXISTS,
-                "failed to delete old keys: %s still lists a version in %s after its deletion",
-                sr_target_title(target), prefix);
+            return SR_OK;
         }
     }
-    (void)sr_err_set(problem, status, "%s", err.text);
+    return sr_err_set(
+        err, SR_EXISTS,
+        "failed to delete old keys: %s still lists a version in %s after its deletion",
+        sr_target_title(target), prefix);
+}
+
+static void purge(struct round *round, struct sr_target *target, struct sr_err *problem)
+{
+    struct sr_err err = {0};
+    int status = purge_versions(round, target, problem, &err);
+    if (status != SR_OK) {
+        (void)sr_err_set(problem, status, "%s", err.text);
+    }
 }
 
 /* Remove those. What stays, or may, is a @problem. */
@@ -325,14 +324,11 @@ static int start_round(struct round *round, struct sr_err *err)
     struct sr_subject empty_subject = {.epoch = round->desired.point.epoch};
     uint8_t key[SR_KEY_BYTES];
     sr_erasure_holders(context->store, round->erasure_state, &round->holders);
-    int status = sr_store_backup_secret(context->store, &round->secret, err);
+    SR_TRY(sr_store_backup_secret(context->store, &round->secret, err));
     round->catalog = sr_store_catalog(context->store);
-    if (status == SR_OK && sr_subjects_find(sr_store_subjects(context->store), &empty_subject,
-                                            key) != SR_SUBJECT_NEW) {
-        status = superseded(round, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    if (sr_subjects_find(sr_store_subjects(context->store), &empty_subject, key) !=
+        SR_SUBJECT_NEW) {
+        return superseded(round, err);
     }
     sr_fingerprint(round->secret->public_key, round->fingerprint);
     round->desired.lineage = round->erasure_state->lineage;
@@ -341,9 +337,11 @@ static int start_round(struct round *round, struct sr_err *err)
                              (sr_get_u32(key) ^ sr_get_u32(round->secret->wrapping_key_id));
     sr_secret_wipe(key, sizeof(key));
     sr_subject_keys_name(&round->desired);
-    status = round->uploader->probed ? SR_OK : sr_target_probe(round->key_target, false, err);
-    round->uploader->probed = status == SR_OK;
-    return status;
+    if (!round->uploader->probed) {
+        SR_TRY(sr_target_probe(round->key_target, false, err));
+        round->uploader->probed = true;
+    }
+    return SR_OK;
 }
 
 /* ---- The newest object ---- */
@@ -353,17 +351,14 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
 {
     struct sr_archive_keyring keyring = {.secret = round->secret};
     struct sr_target_object object;
-    struct sr_buf keys = {0};
-    int status =
-        sr_object_get(round->key_target, name->text, round->fingerprint,
-                      name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys, err);
-    sr_buf_wipe(&keys);
-    status = status == SR_OK ? sr_target_head(round->key_target, name->text, &object, err) : status;
-    if (status == SR_OK) {
-        round->uploader->stored = *name;
-        round->uploader->is_locked = object.retain_until_ms != 0;
-    }
-    return status == SR_NOT_FOUND ? superseded(round, err) : status;
+    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
+    SR_TRY(sr_object_get(round->key_target, name->text, round->fingerprint,
+                         name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys, err));
+    sr_buf_wipe(&keys); /* before the next request, which may be slow */
+    SR_TRY(sr_target_head(round->key_target, name->text, &object, err));
+    round->uploader->stored = *name;
+    round->uploader->is_locked = object.retain_until_ms != 0;
+    return SR_OK;
 }
 
 /* Sets uploader->stored to the newest intact object that is not from a past epoch, or to zeros. */
@@ -371,7 +366,11 @@ static int find_newest(struct round *round, struct sr_err *err)
 {
     struct sr_key_uploader *uploader = round->uploader;
     int status = round_list(round, err);
-    for (size_t i = round->list.count; status == SR_OK && i > 0; i--) {
+    if (status != SR_OK) {
+        uploader->stored = (struct sr_subject_keys_name){0};
+        return status;
+    }
+    for (size_t i = round->list.count; i > 0; i--) {
         const struct sr_subject_keys_name *name = &round->list.names[i - 1];
         if (!round_owns(round, name) || name->point.epoch < round->desired.point.epoch ||
             (round->is_held &&
@@ -383,11 +382,11 @@ static int find_newest(struct round *round, struct sr_err *err)
                         strcmp(name->text, uploader->stored.text) == 0;
         int read = is_known ? SR_OK : read_back(round, name, err);
         if (read != SR_CORRUPT && read != SR_LIMIT) {
-            return read;
+            return read == SR_NOT_FOUND ? superseded(round, err) : read;
         }
     }
     uploader->stored = (struct sr_subject_keys_name){0};
-    return status;
+    return SR_OK;
 }
 
 static bool is_up_to_date(const struct round *round)
@@ -402,33 +401,33 @@ static bool is_up_to_date(const struct round *round)
             stored->point.rows >= round->desired.point.rows);
 }
 
-static int upload_keys(struct round *round, struct sr_err *err)
+static int put_keys(struct round *round, struct sr_err *err)
 {
     const struct sr_backup_context *context = round->uploader->context;
-    const struct sr_archive_keyring keyring = {.secret = round->secret,
-                                               .recovery = context->recovery,
-                                               .recovery_count = context->recovery_count};
-    struct sr_buf file = {0};
+    const struct sr_archive_keyring keyring = sr_backup_keyring(context, round->secret);
+    SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
     int status = sr_subject_keys_pack(&round->desired, round->erasure_state,
                                       sr_store_subjects(context->store), &keyring, round->catalog,
                                       &file, err);
-    status = status == SR_REJECTED ? superseded(round, err) : status;
-    if (status == SR_OK) {
-        /* An object of this name has the same keys. */
-        const struct sr_target_put_options options = {
-            .replace = true, .single_request_bytes = file.size, .withdraw = true};
-        status = sr_target_put_bytes(round->key_target, round->desired.text, file.data, file.size,
-                                     &options, err);
-        status = status == SR_NOT_FOUND ? superseded(round, err)
-                                        : status; /* cleaned up by another member */
-    }
-    sr_buf_wipe(&file);
+    SR_TRY(status == SR_REJECTED ? superseded(round, err) : status);
+    /* An object of this name has the same keys. */
+    const struct sr_target_put_options options = {
+        .replace = true, .single_request_bytes = file.size, .withdraw = true};
+    status = sr_target_put_bytes(round->key_target, round->desired.text, file.data, file.size,
+                                 &options, err);
+    /* Another member may have cleaned it up. */
+    return status == SR_NOT_FOUND ? superseded(round, err) : status;
+}
+
+static int upload_keys(struct round *round, struct sr_err *err)
+{
     round->uploader->stored = (struct sr_subject_keys_name){0};
-    status = status == SR_OK ? find_newest(round, err) : status;
-    if (status == SR_OK && strcmp(round->uploader->stored.text, round->desired.text) < 0) {
+    SR_TRY(put_keys(round, err));
+    SR_TRY(find_newest(round, err));
+    if (strcmp(round->uploader->stored.text, round->desired.text) < 0) {
         return sr_err_set(err, SR_CORRUPT, "failed to read back %s", round->desired.text);
     }
-    return status;
+    return SR_OK;
 }
 
 /* Proposes the target's new erasure status. If @problem is set, older keys may still be stored. */
@@ -473,21 +472,23 @@ static void report(const struct round *round, struct sr_err problem)
 
 /* ---- Rounds ---- */
 
+/* An old object that stays is a @problem, but not an error. */
+static int update_target(struct round *round, struct sr_err *problem, struct sr_err *err)
+{
+    SR_TRY(start_round(round, err));
+    SR_TRY(record_location(round, err));
+    SR_TRY(find_newest(round, err));
+    if (!is_up_to_date(round) && strcmp(round->uploader->stored.text, round->desired.text) < 0) {
+        SR_TRY(upload_keys(round, err));
+    }
+    round_sweep(round, problem);
+    return is_up_to_date(round) ? SR_OK : superseded(round, err);
+}
+
 static int run_round(struct round *round, struct sr_err *err)
 {
-    struct sr_key_uploader *uploader = round->uploader;
     struct sr_err problem = {0};
-    int status = start_round(round, err);
-    status = status == SR_OK ? record_location(round, err) : status;
-    status = status == SR_OK ? find_newest(round, err) : status;
-    if (status == SR_OK && !is_up_to_date(round) &&
-        strcmp(uploader->stored.text, round->desired.text) < 0) {
-        status = upload_keys(round, err);
-    }
-    if (status == SR_OK) {
-        round_sweep(round, &problem);
-        status = is_up_to_date(round) ? SR_OK : superseded(round, err);
-    }
+    int status = update_target(round, &problem, err);
     if ((!round->is_superseded || round->is_last) && status != SR_CLOSED) {
         report(round, status == SR_OK ? problem : *err);
     }
@@ -511,7 +512,7 @@ int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, stru
         sr_subjects_export_end(sr_store_subjects(store));
         uploader->seen_epoch = status == SR_OK ? round.desired.point.epoch : uploader->seen_epoch;
         uploader->covered_index = status == SR_OK ? round.desired.index : 0;
-        sr_free(round.list.names);
+        sr_subject_keys_list_close(&round.list);
         sr_shared_unref(round.catalog);
         sr_backup_secret_free(round.secret);
         sr_shared_unref(round.erasure_state);
@@ -577,14 +578,15 @@ int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct
                                  struct sr_err *err)
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(context->store);
-    struct sr_subject_keys_list list = {0};
-    bool is_missing = state->key_epoch != 0;
-    int status = is_missing ? sr_subject_keys_list(target, state->lineage, &list, err) : SR_OK;
-    for (size_t i = 0; i < list.count; i++) {
-        is_missing = is_missing && list.names[i].cluster_id != context->cluster_id;
+    if (state->key_epoch == 0) {
+        return SR_OK;
     }
-    sr_free(list.names);
-    return status == SR_OK && is_missing
-               ? sr_err_set(err, SR_AGAIN, "this cluster's subject keys are not at the target yet")
-               : status;
+    SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
+    SR_TRY(sr_subject_keys_list(target, state->lineage, &list, err));
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.names[i].cluster_id == context->cluster_id) {
+            return SR_OK;
+        }
+    }
+    return sr_err_set(err, SR_AGAIN, "this cluster's subject keys are not at the target yet");
 }

@@ -60,31 +60,32 @@ int sr_related_survey(const struct sr_related_task *task, uint64_t cluster_id,
 static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t cluster_id,
                        struct sr_err *err)
 {
-    struct sr_subject_keys_list list = {0};
+    SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     struct sr_err ignored = {0};
-    int status = sr_subject_keys_list_versions(target, lineage, &list, &ignored) == SR_OK
-                     ? SR_OK
-                     : sr_subject_keys_list(target, lineage, &list, err);
-    for (size_t i = 0; status == SR_OK && i < list.count; i++) {
+    if (sr_subject_keys_list_versions(target, lineage, &list, &ignored) != SR_OK) {
+        SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
+    }
+    for (size_t i = 0; i < list.count; i++) {
         if (list.names[i].cluster_id == cluster_id) {
-            status = sr_target_remove(target, list.names[i].text, err);
-            status = status == SR_NOT_FOUND ? SR_OK : status;
+            int status = sr_target_remove(target, list.names[i].text, err);
+            SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
         }
     }
-    sr_free(list.names);
-    return status;
+    return SR_OK;
 }
 
 static int delete_all_keys(const struct sr_related_task *task, uint64_t cluster_id,
                            struct sr_err *err)
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
-    int status =
-        state->epoch == 0 ? SR_OK : delete_keys(task->target, state->lineage, cluster_id, err);
-    if (status == SR_OK && state->epoch > 0 && task->separate_target != NULL) {
-        status = delete_keys(task->separate_target, state->lineage, cluster_id, err);
+    if (state->epoch == 0) {
+        return SR_OK;
     }
-    return status;
+    SR_TRY(delete_keys(task->target, state->lineage, cluster_id, err));
+    if (task->separate_target != NULL) {
+        SR_TRY(delete_keys(task->separate_target, state->lineage, cluster_id, err));
+    }
+    return SR_OK;
 }
 
 /* ---- Backups ---- */
@@ -103,10 +104,14 @@ static int delete_object(const struct deletion *deletion, const char *name, stru
 {
     struct sr_target_object object;
     int status = sr_target_head(deletion->task->target, name, &object, err);
-    if (status == SR_OK && object.retain_until_ms > deletion->now_ms) {
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
+    }
+    SR_TRY(status);
+    if (object.retain_until_ms > deletion->now_ms) {
         return SR_EXISTS;
     }
-    status = status == SR_OK ? sr_target_remove(deletion->task->target, name, err) : status;
+    status = sr_target_remove(deletion->task->target, name, err);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
@@ -117,15 +122,15 @@ static int delete_backup(const struct deletion *deletion, const struct sr_object
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
-    int status = delete_object(deletion, name, err);
-    if (status == SR_OK && parts->kind == SR_ARCHIVE_FULL) {
+    SR_TRY(delete_object(deletion, name, err));
+    if (parts->kind == SR_ARCHIVE_FULL) {
         sr_test_result_name(parts->cluster_id, parts->sequence, name);
-        status = delete_object(deletion, name, err);
-        status = status == SR_EXISTS ? SR_OK : status; /* it holds no records */
+        int status = delete_object(deletion, name, err);
+        SR_TRY(status == SR_EXISTS ? SR_OK : status); /* it holds no records */
     }
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_ARCHIVE, name);
-    return status == SR_OK ? delete_object(deletion, name, err) : status;
+    return delete_object(deletion, name, err);
 }
 
 static int delete_full_backups(struct deletion *deletion, const Strongroom__BackupCatalog *catalog,
@@ -134,6 +139,7 @@ static int delete_full_backups(struct deletion *deletion, const Strongroom__Back
     const struct sr_config_backup *config = deletion->task->context->config;
     size_t theirs = survey->full.size / sizeof(struct sr_retained);
     size_t count = theirs;
+    SR_AUTO_PTR(sr_free)
     struct sr_retained *list = sr_calloc(theirs + catalog->n_entry + 1, sizeof(*list));
     if (theirs > 0) {
         memcpy(list, survey->full.data, survey->full.size);
@@ -146,18 +152,17 @@ static int delete_full_backups(struct deletion *deletion, const Strongroom__Back
     (void)sr_retention_decide(config, list, count, deletion->now_ms);
     deletion->incremental_before =
         sr_retention_incremental_bound(config, list, count, deletion->now_ms);
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < theirs; i++) {
+    for (size_t i = 0; i < theirs; i++) {
         struct sr_object_parts parts = {.cluster_id = deletion->related->cluster_id,
                                         .kind = SR_ARCHIVE_FULL,
                                         .sequence = list[i].sequence,
                                         .revision = list[i].revision};
-        status = list[i].keep && !deletion->related->retire ? SR_OK
-                                                            : delete_backup(deletion, &parts, err);
-        status = status == SR_EXISTS ? SR_OK : status;
+        int status = list[i].keep && !deletion->related->retire
+                         ? SR_OK
+                         : delete_backup(deletion, &parts, err);
+        SR_TRY(status == SR_EXISTS ? SR_OK : status);
     }
-    sr_free(list);
-    return status;
+    return SR_OK;
 }
 
 /* Incremental backups are listed oldest first, and the listing stops at the first one to keep. */
@@ -182,17 +187,20 @@ static int add_to_batch(void *arg, const struct sr_target_object *object, struct
 static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    int status = SR_OK;
     sr_object_prefix(deletion->related->cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
     do {
         deletion->count = 0;
-        status = sr_target_list(deletion->task->target, prefix, add_to_batch, deletion, err);
-        status = status == SR_LIMIT ? SR_OK : status;
-        for (size_t i = 0; status == SR_OK && i < deletion->count; i++) {
+        int status = sr_target_list(deletion->task->target, prefix, add_to_batch, deletion, err);
+        SR_TRY(status == SR_LIMIT ? SR_OK : status);
+        for (size_t i = 0; i < deletion->count; i++) {
             status = delete_backup(deletion, &deletion->batch[i], err);
+            if (status == SR_EXISTS) {
+                return SR_OK; /* the later ones are locked too */
+            }
+            SR_TRY(status);
         }
-    } while (status == SR_OK && deletion->count == BATCH_MAX);
-    return status == SR_EXISTS ? SR_OK : status; /* the later ones are locked too */
+    } while (deletion->count == BATCH_MAX);
+    return SR_OK;
 }
 
 /* ---- Audit segments ---- */
@@ -204,11 +212,10 @@ static int delete_segments(const struct sr_related_task *task,
                            const Strongroom__BackupRelated *related, struct sr_err *err)
 {
     uint64_t until = sr_audit_expired_until(catalog, related->target);
-    int status = SR_OK;
-    for (bool is_done = until == 0; status == SR_OK && !is_done;) {
-        status = sr_audit_delete_segments(task->target, related->cluster_id, until, &is_done, err);
+    for (bool is_done = until == 0; !is_done;) {
+        SR_TRY(sr_audit_delete_segments(task->target, related->cluster_id, until, &is_done, err));
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_related_delete(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog,
@@ -218,8 +225,8 @@ int sr_related_delete(struct sr_related_task *task, const Strongroom__BackupCata
     struct deletion deletion = {.task = task,
                                 .related = related,
                                 .now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms};
-    int status = delete_all_keys(task, related->cluster_id, err);
-    status = status == SR_OK ? delete_full_backups(&deletion, catalog, survey, err) : status;
-    status = status == SR_OK ? delete_incrementals(&deletion, err) : status;
-    return status == SR_OK ? delete_segments(task, catalog, related, err) : status;
+    SR_TRY(delete_all_keys(task, related->cluster_id, err));
+    SR_TRY(delete_full_backups(&deletion, catalog, survey, err));
+    SR_TRY(delete_incrementals(&deletion, err));
+    return delete_segments(task, catalog, related, err);
 }

@@ -151,9 +151,11 @@ static void report(struct sr_ownership *task, const Strongroom__BackupCatalog *c
     (void)env->change(env->arg, &change); /* a later step retries */
 }
 
-static int apply_rules(struct sr_ownership *task, const struct sr_owner_self *self,
-                       struct sr_err *err)
+static int apply_rules(struct sr_ownership *task, bool may_write, struct sr_err *err)
 {
+    SR_AUTO(state_close) struct member_state member = {0};
+    SR_TRY(state_load(task, may_write, &member, err));
+    const struct sr_owner_self *self = &member.self;
     struct sr_owner owner;
     enum sr_owner_state state = SR_OWNER_NONE;
     int status = sr_owner_step(task->target, self, &task->watch, &owner, &state, err);
@@ -181,7 +183,6 @@ static int apply_rules(struct sr_ownership *task, const struct sr_owner_self *se
 bool sr_ownership_step(struct sr_ownership *task)
 {
     const struct sr_backup_context *context = task->context;
-    struct member_state state;
     struct sr_err err = {0};
     uint64_t now_ms = sr_clock_monotonic_ms();
     if (now_ms < task->due_ms || sr_store_catalog_epoch(context->store) == 0 ||
@@ -194,9 +195,7 @@ bool sr_ownership_step(struct sr_ownership *task)
     if (is_active && !task->probed) { /* for residency; the jobs report a failure */
         task->probed = sr_target_probe(task->target, false, &err) == SR_OK;
     }
-    int status = state_load(task, is_active && task->probed, &state, &err);
-    status = status == SR_OK ? apply_rules(task, &state.self, &err) : status;
-    state_close(&state);
+    int status = apply_rules(task, is_active && task->probed, &err);
     if (status != SR_OK && status != SR_CLOSED) {
         log_problem(task, "failed to read or refresh the owner object; retrying", err.text);
     }

@@ -28,14 +28,9 @@
 int sr_related_open(struct sr_related_task *task, const struct sr_backup_context *context,
                     const struct sr_config_target *config, struct sr_err *err)
 {
-    struct sr_target_config target = sr_config_target_of(context->config, config);
     *task = (struct sr_related_task){.context = context, .config = config};
-    int status = sr_target_open(&target, &task->target, err);
-    if (status == SR_OK) {
-        status = sr_config_open_subject_keys(context->config, config, &task->separate_target, err);
-        sr_owner_guard(task->target, task->separate_target, context->cluster_id);
-    }
-    return status;
+    return sr_backup_open_target(context->config, config, context->cluster_id, &task->target,
+                                 &task->separate_target, err);
 }
 
 void sr_related_cancel(struct sr_related_task *task)
@@ -66,6 +61,23 @@ static const Strongroom__BackupEntry *reliable_backup(const struct sr_related_ta
                : NULL;
 }
 
+/* SR_NOT_FOUND: the manifest or the archive of @entry is not at the target. */
+static int check_exists(const struct sr_related_task *task,
+                        const Strongroom__BackupCatalog *catalog,
+                        const Strongroom__BackupEntry *entry, struct sr_err *err)
+{
+    uint64_t prefix_id =
+        sr_backup_prefix_id(catalog, task->config->name, task->context->cluster_id);
+    for (size_t i = 0; i < 2; i++) {
+        struct sr_target_object object;
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        sr_object_name(prefix_id, SR_ARCHIVE_FULL, entry->sequence, entry->revision,
+                       i == 0 ? SR_OBJECT_MANIFEST : SR_OBJECT_ARCHIVE, name);
+        SR_TRY(sr_target_head(task->target, name, &object, err));
+    }
+    return SR_OK;
+}
+
 /* SR_AGAIN: the target lacks a reliable backup, or @keys the subject keys. The catalog does not
  * show that, as the related cluster may have deleted them while it owned the target. */
 static int check_restorable(const struct sr_related_task *task,
@@ -73,21 +85,13 @@ static int check_restorable(const struct sr_related_task *task,
                             struct sr_err *err)
 {
     const Strongroom__BackupEntry *entry = reliable_backup(task, catalog);
-    uint64_t prefix_id =
-        sr_backup_prefix_id(catalog, task->config->name, task->context->cluster_id);
-    int status = entry != NULL ? SR_OK : SR_NOT_FOUND;
-    for (size_t i = 0; i < 2 && status == SR_OK; i++) {
-        struct sr_target_object object;
-        char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(prefix_id, SR_ARCHIVE_FULL, entry->sequence, entry->revision,
-                       i == 0 ? SR_OBJECT_MANIFEST : SR_OBJECT_ARCHIVE, name);
-        status = sr_target_head(task->target, name, &object, err);
-    }
+    int status = entry != NULL ? check_exists(task, catalog, entry, err) : SR_NOT_FOUND;
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_AGAIN,
                           "this cluster has no tested full backup at the target yet");
     }
-    return status == SR_OK ? sr_subject_keys_check_listed(task->context, keys, err) : status;
+    SR_TRY(status);
+    return sr_subject_keys_check_listed(task->context, keys, err);
 }
 
 /* @catalog must have a full backup at @target. */
@@ -140,13 +144,10 @@ static int adopt(struct sr_related_task *task, const Strongroom__BackupCatalog *
     if (sr_owner_check(keys, task->context->cluster_id, err) != SR_OK) {
         return err->status == SR_EXISTS ? SR_AGAIN : err->status; /* it may fall silent */
     }
-    int status = check_restorable(task, catalog, keys, err);
-    status = status == SR_OK ? check_nothing_is_lost(task, catalog, related, survey, err) : status;
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_related_delete(task, catalog, related, survey, err);
-    return status == SR_OK ? sr_related_survey(task, related->cluster_id, survey, err) : status;
+    SR_TRY(check_restorable(task, catalog, keys, err));
+    SR_TRY(check_nothing_is_lost(task, catalog, related, survey, err));
+    SR_TRY(sr_related_delete(task, catalog, related, survey, err));
+    return sr_related_survey(task, related->cluster_id, survey, err);
 }
 
 /* Proposes @next, unless the catalog has the same. */
@@ -181,8 +182,9 @@ static bool review(struct sr_related_task *task, const Strongroom__BackupCatalog
     int status = sr_related_survey(task, related->cluster_id, &survey, &err);
     next.newest_ms = survey.newest_ms;
     bool is_counted = status == SR_OK;
-    status =
-        status == SR_OK && related->adopted ? adopt(task, catalog, related, &survey, &err) : status;
+    if (is_counted && related->adopted) {
+        status = adopt(task, catalog, related, &survey, &err);
+    }
     bool is_handled = status == SR_OK || status == SR_EXISTS;
     for (size_t i = 0; status != SR_OK && err.text[i] != 0 && i + 1 < sizeof(error); i++) {
         error[i] = (char)(err.text[i] < ' ' || err.text[i] > '~'
@@ -243,7 +245,7 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
 static void discover_at(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog,
                         struct sr_target *target, uint64_t lineage)
 {
-    struct sr_subject_keys_list list = {0};
+    SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     struct sr_err ignored = {0};
     bool is_added = sr_subject_keys_list_versions(target, lineage, &list, &ignored) == SR_OK ||
                     sr_subject_keys_list(target, lineage, &list, &ignored) == SR_OK;
@@ -256,7 +258,6 @@ static void discover_at(struct sr_related_task *task, const Strongroom__BackupCa
         is_added = (i > 0 && list.names[i].cluster_id == list.names[i - 1].cluster_id) ||
                    add(task->context, catalog, task->config->name, list.names[i].cluster_id, false);
     }
-    sr_free(list.names);
 }
 
 /* Finds other clusters with this one's subject keys, such as an abandoned restore. The uploader of

@@ -116,11 +116,8 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
 {
     const struct sr_restore_tests *tests = job->tests;
     const struct sr_restore_tests_options *options = &tests->options;
-    struct sr_backup_secret *secret = NULL;
-    int status = sr_store_backup_secret(options->store, &secret, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    SR_TRY(sr_store_backup_secret(options->store, &secret, err));
     struct sr_restore_test_options test_options = {
         .target = job->target,
         .cluster_id = job->prefix_id,
@@ -138,9 +135,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .tester = options->member_name,
         .stop = &tests->worker.is_stopping,
     };
-    status = sr_restore_test(&test_options, ret, err);
-    sr_backup_secret_free(secret);
-    return status;
+    return sr_restore_test(&test_options, ret, err);
 }
 
 /* Whether an erased key is about to be deleted from the target. A test would copy it back to this

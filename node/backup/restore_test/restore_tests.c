@@ -22,7 +22,6 @@
 #include "base/tree.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "proto/file_names.h"
-#include "storage/backup/owner.h"
 #include "storage/encryption/archive_key.h"
 
 #define TICK_MS 500
@@ -188,11 +187,8 @@ static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
     tests->tester_key_count = 1; /* the cluster's key, from the catalog */
     for (unsigned i = 0; i < config->recovery_keys_count; i++) {
         struct sr_recovery_public key;
-        int status = sr_recovery_public_parse(config->recovery_keys[i],
-                                              strlen(config->recovery_keys[i]), &key, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_recovery_public_parse(config->recovery_keys[i], strlen(config->recovery_keys[i]),
+                                        &key, err));
         memcpy(tests->tester_keys[tests->tester_key_count++], key.signing_key, SR_SIGNING_BYTES);
     }
     return SR_OK;
@@ -203,18 +199,12 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
     const struct sr_config_backup *config = tests->options.config;
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct restore_test_job *job = &tests->jobs[i];
-        struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);
         *job = (struct restore_test_job){.tests = tests, .config = &config->targets[i]};
-        int status = sr_target_open(&target, &job->target, err);
-        if (status == SR_OK) {
-            status = sr_config_open_subject_keys(config, job->config, &job->subject_keys, err);
-        }
-        if (status != SR_OK) {
+        if (sr_backup_open_target(config, job->config, tests->options.cluster_id, &job->target,
+                                  &job->subject_keys, err) != SR_OK) {
             sr_target_close(job->target);
-            sr_err_prefix(err, "backup target %s", job->config->name);
-            return status;
+            return err->status;
         }
-        sr_owner_guard(job->target, job->subject_keys, tests->options.cluster_id);
         tests->job_count++;
     }
     return SR_OK;
@@ -224,25 +214,21 @@ static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
 {
     const struct sr_restore_tests_options *options = &tests->options;
     sr_path_join(tests->path, options->data_dir, SR_DIR_RESTORE_TEST);
-    int status = options->is_successor ? SR_OK : sr_tree_remove(tests->path, err);
-    if (status == SR_OK) {
-        status = read_keys(tests, err);
+    if (!options->is_successor) {
+        SR_TRY(sr_tree_remove(tests->path, err));
     }
-    return status == SR_OK ? open_jobs(tests, err) : status;
+    SR_TRY(read_keys(tests, err));
+    return open_jobs(tests, err);
 }
 
 int sr_restore_tests_open(const struct sr_restore_tests_options *options,
                           struct sr_restore_tests **ret, struct sr_err *err)
 {
-    struct sr_restore_tests *tests = sr_zalloc(sizeof(*tests));
+    SR_AUTO_PTR(sr_restore_tests_free) struct sr_restore_tests *tests = sr_zalloc(sizeof(*tests));
     sr_worker_init(&tests->worker);
     tests->options = *options;
-    int status = prepare(tests, err);
-    if (status != SR_OK) {
-        sr_restore_tests_free(tests);
-        return status;
-    }
-    *ret = tests;
+    SR_TRY(prepare(tests, err));
+    *ret = SR_TAKE(tests);
     return SR_OK;
 }
 

@@ -45,6 +45,7 @@ void sr_restore_tests_wake(struct sr_restore_tests *tests);
 /* Stops the thread. A running test is canceled and cleaned up. */
 void sr_restore_tests_stop(struct sr_restore_tests *tests);
 void sr_restore_tests_free(struct sr_restore_tests *tests); /* also stops the thread */
+SR_DEFINE_AUTO_PTR(sr_restore_tests_free, struct sr_restore_tests *);
 
 /* Runs one round. Unit tests call this instead of starting the thread. */
 void sr_restore_tests_step(struct sr_restore_tests *tests);
