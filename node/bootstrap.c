@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "node/admin/port_tls.h"
 #include "node/backup/owner_lookup.h"
@@ -345,6 +346,12 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
     }
 }
 
+static int serve_rounds(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    SR_TRY(open_ports(bootstrap, err));
+    return run_rounds(bootstrap, err);
+}
+
 static int run(struct bootstrap *bootstrap, struct sr_err *err)
 {
     const struct sr_config *config = bootstrap->config;
@@ -360,13 +367,26 @@ static int run(struct bootstrap *bootstrap, struct sr_err *err)
     sr_log(SR_LOG_INFO, "bootstrap", "data_dir is empty; looking for an existing cluster",
            "initial_members=%zu delay_ms=%u", rules->member_count,
            config->cluster.bootstrap_delay_ms);
-    int status = open_ports(bootstrap, err);
-    status = status == SR_OK ? run_rounds(bootstrap, err) : status;
+    int status = serve_rounds(bootstrap, err);
     close_ports(bootstrap);
     SR_TRY(status);
     if (!bootstrap->has_joined) {
         sr_log(SR_LOG_INFO, "bootstrap", "bootstrapped a new cluster", "cluster=%016" PRIx64,
                rules->state.cluster_id);
+    }
+    return SR_OK;
+}
+
+static int lock_and_run(struct sr_config *config, struct bootstrap *bootstrap, struct sr_err *err)
+{
+    SR_AUTO(sr_fd_close) int lock_fd = -1;
+    SR_TRY(sr_destination_check_not_restoring(config->data_dir, err));
+    SR_TRY(sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap->durable, err));
+    if (!is_complete(&bootstrap->durable)) {
+        SR_TRY(run(bootstrap, err));
+    }
+    if (bootstrap->has_joined) {
+        SR_TRY(sr_join(config, err));
     }
     return SR_OK;
 }
@@ -377,19 +397,6 @@ int sr_bootstrap(struct sr_config *config, const atomic_bool *stop, struct sr_er
                                   .stop = stop,
                                   .mutex = PTHREAD_MUTEX_INITIALIZER,
                                   .status = "looking for an existing cluster"};
-    int lock_fd = -1;
-    int status = sr_destination_check_not_restoring(config->data_dir, err);
-    if (status == SR_OK) {
-        status = sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap.durable, err);
-    }
-    if (status == SR_OK && !is_complete(&bootstrap.durable)) {
-        status = run(&bootstrap, err);
-    }
-    if (status == SR_OK && bootstrap.has_joined) {
-        status = sr_join(config, err);
-    }
-    if (lock_fd >= 0) {
-        close(lock_fd);
-    }
+    int status = lock_and_run(config, &bootstrap, err);
     return status == SR_EXISTS ? SR_OK : status;
 }

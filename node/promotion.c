@@ -129,22 +129,27 @@ static int await_final_position(struct sr_node *node, struct sr_err *err)
     return sr_err_set(err, SR_AGAIN, "the node has not finished writing its log and its state");
 }
 
+static int accept_step(struct sr_node *node, const struct sr_failover_call *call,
+                       sr_failover_status *own, struct sr_verifier *verifier, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_lineage_file_free) Strongroom__V1__LineageFile *next = NULL;
+    SR_TRY(sr_failover_accept(node->lineage_file, own, verifier, call, &next, err));
+    if (next->detached && !node->is_detached) {
+        sr_consensus_detach(node->consensus, true);
+        SR_TRY(await_final_position(node, err));
+    }
+    return write_file(node, next, err);
+}
+
 static int run_step(struct sr_node *node, const struct sr_failover_call *call,
                     sr_failover_status own, struct sr_err *err)
 {
     struct sr_verifier verifier = {check_signature, &(struct verification){.node = node}};
-    Strongroom__V1__LineageFile *next = NULL;
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
     sr_failover_describe(node->lineage_file, &info, node->store, &own);
-    int status = sr_failover_accept(node->lineage_file, &own, &verifier, call, &next, err);
-    if (status == SR_OK && next->detached && !node->is_detached) {
-        sr_consensus_detach(node->consensus, true);
-        status = await_final_position(node, err);
-    }
-    status = status == SR_OK ? write_file(node, next, err) : status;
+    int status = accept_step(node, call, &own, &verifier, err);
     sr_consensus_detach(node->consensus, node->is_detached);
-    sr_lineage_file_free(next);
     return status;
 }
 

@@ -195,13 +195,21 @@ static void report_result(int status, const struct sr_config_changes *changes,
     sr_systemd_notify("STATUS=running");
 }
 
+static int prepare_and_commit(struct sr_node *node, struct sr_config_changes *changes,
+                              struct prepared *prepared, struct sr_err *err)
+{
+    if (node->stopping) {
+        return sr_err_set(err, SR_CLOSED, "the node is stopping");
+    }
+    SR_TRY(prepare(node, prepared, changes, err));
+    return commit(node, prepared, &changes->applied, err);
+}
+
 int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, struct sr_err *err)
 {
     struct prepared prepared = {0};
     pthread_mutex_lock(&node->reload_mutex);
-    int status = node->stopping ? sr_err_set(err, SR_CLOSED, "the node is stopping")
-                                : prepare(node, &prepared, changes, err);
-    status = status == SR_OK ? commit(node, &prepared, &changes->applied, err) : status;
+    int status = prepare_and_commit(node, changes, &prepared, err);
     if (status != SR_OK) {
         changes->applied.count = changes->need_restart.count = 0;
     }

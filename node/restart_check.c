@@ -43,13 +43,18 @@ struct sr_restart_check {
     atomic_bool is_stopping; /* set under the mutex */
 };
 
+static int verify_files(const struct sr_restart_check_options *options, struct sr_err *err)
+{
+    SR_TRY(sr_raftlog_verify(options->log, err));
+    SR_TRY(sr_store_verify_file(options->store, err));
+    return sr_datadir_verify(options->dir, options->config, err);
+}
+
 static bool check_data(struct sr_restart_check *check, struct sr_err *finding)
 {
     const struct sr_restart_check_options *options = &check->options;
     struct sr_err err = {0};
-    int status = sr_raftlog_verify(options->log, &err);
-    status = status == SR_OK ? sr_store_verify_file(options->store, &err) : status;
-    status = status == SR_OK ? sr_datadir_verify(options->dir, options->config, &err) : status;
+    int status = verify_files(options, &err);
     /* A lost lock may be the first sign that the directory is being deleted. */
     bool has_lost_lock = status == SR_REJECTED;
     if (status == SR_CORRUPT || (has_lost_lock && check->had_lost_lock)) {

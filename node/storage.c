@@ -79,13 +79,16 @@ static struct sr_install_options options_of(const struct sr_config *config,
 static int open_both(const struct sr_config *config, const struct sr_install_options *options,
                      struct sr_storage *ret, struct sr_err *err)
 {
-    int status = sr_store_open(&options->store, &ret->store, err);
-    status = status == SR_OK ? check_feature_level(config, ret->store, err) : status;
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "open state");
-    }
-    status = sr_raftlog_open(&options->log, &ret->log, &ret->log_state, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "open log");
+    SR_TRY_PREFIX(sr_store_open(&options->store, &ret->store, err), err, "open state");
+    SR_TRY_PREFIX(check_feature_level(config, ret->store, err), err, "open state");
+    SR_TRY_PREFIX(sr_raftlog_open(&options->log, &ret->log, &ret->log_state, err), err, "open log");
+    return SR_OK;
+}
+
+static void close_both(struct sr_storage *storage)
+{
+    sr_raftlog_close(storage->log);
+    sr_store_close(storage->store);
 }
 
 int sr_storage_check(const struct sr_config *config, const struct sr_datadir *dir,
@@ -96,23 +99,17 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
     }
     bool needs_check = sr_needs_check_is_set(config->data_dir);
     struct sr_install_options options = options_of(config, dir, needs_check);
-    struct sr_storage storage = {0};
+    SR_AUTO(close_both) struct sr_storage storage = {0};
     options.store.is_read_only = options.log.is_read_only = true;
-    int status = open_both(config, &options, &storage, err);
-    if (status == SR_OK) {
-        status = sr_log_check(storage.log, &storage.log_state,
-                              sr_store_durable_index(storage.store), err);
+    SR_TRY(open_both(config, &options, &storage, err));
+    SR_TRY(
+        sr_log_check(storage.log, &storage.log_state, sr_store_durable_index(storage.store), err));
+    SR_TRY(sr_failover_check(
+        dir, &(struct sr_failover_storage){storage.store, storage.log, &storage.log_state}, err));
+    if (needs_check) {
+        SR_TRY(sr_scrub_all(storage.store, err));
     }
-    if (status == SR_OK) {
-        status = sr_failover_check(
-            dir, &(struct sr_failover_storage){storage.store, storage.log, &storage.log_state},
-            err);
-    }
-    status = status == SR_OK && needs_check ? sr_scrub_all(storage.store, err) : status;
-    status = status == SR_OK ? sr_removal_check(config, dir, storage.store, err) : status;
-    sr_raftlog_close(storage.log);
-    sr_store_close(storage.store);
-    return status;
+    return sr_removal_check(config, dir, storage.store, err);
 }
 
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,

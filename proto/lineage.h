@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/cleanup.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/limits.h"
 
@@ -32,6 +33,7 @@ bool sr_promotion_has_voter(const Strongroom__Promotion *promotion, uint64_t mem
 /* Returns a copy, or NULL for NULL. Free it with sr_lineage_free, which accepts NULL. */
 Strongroom__Lineage *sr_lineage_copy(const Strongroom__Lineage *lineage);
 void sr_lineage_free(Strongroom__Lineage *lineage);
+SR_DEFINE_AUTO_PTR(sr_lineage_free, Strongroom__Lineage *);
 
 /* Whether @cluster_id is among the @count IDs of @dismissed (see Membership.dismissed). */
 bool sr_is_dismissed(const uint64_t *dismissed, size_t count, uint64_t cluster_id);

@@ -80,8 +80,9 @@ int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret
                    struct sr_err *err)
 {
     struct sr_admin *admin = NULL;
-    int status = start_server(options, false, &admin, err);
-    if (status == SR_OK && options->loopback_listen != NULL) {
+    SR_TRY(start_server(options, false, &admin, err));
+    int status = SR_OK;
+    if (options->loopback_listen != NULL) {
         status = start_server(options, true, &admin->loopback, err);
     }
     if (status != SR_OK) {

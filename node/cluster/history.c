@@ -17,12 +17,11 @@ static int64_t revision_at(struct sr_store *store, uint64_t time_ms)
     struct sr_time_search search = {.time_ms = time_ms};
     int status = SR_AGAIN;
     while (status == SR_AGAIN) {
-        struct sr_view *view = NULL;
-        status = sr_view_open(store, &view, NULL);
-        if (status == SR_OK) {
-            status = sr_time_search_step(&search, view, SR_READ_BATCH_KEYS, NULL);
+        SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+        if (sr_view_open(store, &view, NULL) != SR_OK) {
+            return 0;
         }
-        sr_view_close(view);
+        status = sr_time_search_step(&search, view, SR_READ_BATCH_KEYS, NULL);
     }
     return status == SR_OK ? search.revision : 0;
 }

@@ -134,13 +134,10 @@ static int join_via_member(const struct sr_config *config, const char *address,
                                       .feature_level = config->cluster.max_feature_level,
                                       .tls = &tls,
                                       .stop = &never_stop};
-    struct sr_bulk *bulk = NULL;
-    int status = sr_bulk_connect(&options, &bulk, err);
-    if (status == SR_OK) {
-        status = exchange(bulk, config, token, ret, err);
-    }
-    sr_bulk_close(bulk);
-    return status == SR_OK ? SR_OK : (sr_err_prefix(err, "request to %s", address), status);
+    SR_AUTO_PTR(sr_bulk_close) struct sr_bulk *bulk = NULL;
+    SR_TRY_PREFIX(sr_bulk_connect(&options, &bulk, err), err, "request to %s", address);
+    SR_TRY_PREFIX(exchange(bulk, config, token, ret, err), err, "request to %s", address);
+    return SR_OK;
 }
 
 /* Tries all members until one accepts. A single rejection is not final, because a lagging member
@@ -184,33 +181,29 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
 
 static int join_now(struct sr_config *config, Strongroom__JoinReply **ret, struct sr_err *err)
 {
-    struct sr_buf token = {0};
-    int status = SR_OK;
+    SR_AUTO(sr_buf_wipe) struct sr_buf token = {0};
     if (config->cluster.join->token_file != NULL) {
-        status = read_token(config->cluster.join->token_file, &token, err);
+        SR_TRY_PREFIX(read_token(config->cluster.join->token_file, &token, err), err, "join");
     }
-    if (status == SR_OK) {
-        status = join_with_retries(config, &token, ret, err);
-    }
-    if (status == SR_OK) {
-        status = sr_joined_write(config->data_dir, *ret, err);
-    }
-    if (token.capacity > 0) {
-        explicit_bzero(token.data, token.capacity);
-    }
-    sr_buf_close(&token);
-    return status == SR_OK ? SR_OK : (sr_err_prefix(err, "join"), status);
+    SR_TRY_PREFIX(join_with_retries(config, &token, ret, err), err, "join");
+    SR_TRY_PREFIX(sr_joined_write(config->data_dir, *ret, err), err, "join");
+    return SR_OK;
+}
+
+static int request_reserved(const struct sr_config *config, struct sr_bulk_options *member,
+                            Strongroom__JoinReply **joined, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_bulk_close) struct sr_bulk *bulk = NULL;
+    SR_TRY(sr_bulk_connect(member, &bulk, err));
+    return exchange(bulk, config, &(struct sr_buf){0}, joined, err);
 }
 
 int sr_join_reserved(const struct sr_config *config, struct sr_bulk_options member,
                      struct sr_err *err)
 {
     Strongroom__JoinReply *joined = NULL;
-    struct sr_bulk *bulk = NULL;
     member.purpose = STRONGROOM__HELLO__PURPOSE__JOIN;
-    int status = sr_bulk_connect(&member, &bulk, err);
-    status = status == SR_OK ? exchange(bulk, config, &(struct sr_buf){0}, &joined, err) : status;
-    sr_bulk_close(bulk);
+    int status = request_reserved(config, &member, &joined, err);
     if (status != SR_OK) {
         return status == SR_REJECTED ? SR_REJECTED : SR_AGAIN;
     }
@@ -222,9 +215,15 @@ int sr_join_reserved(const struct sr_config *config, struct sr_bulk_options memb
     return status;
 }
 
+static void free_reply(Strongroom__JoinReply *reply)
+{
+    strongroom__join_reply__free_unpacked(reply, NULL);
+}
+SR_DEFINE_AUTO_PTR(free_reply, Strongroom__JoinReply *);
+
 int sr_join(struct sr_config *config, struct sr_err *err)
 {
-    Strongroom__JoinReply *joined = NULL;
+    SR_AUTO_PTR(free_reply) Strongroom__JoinReply *joined = NULL;
     int status = sr_joined_read(config->data_dir, &joined, err);
     if (status == SR_NOT_FOUND && sr_file_exists(config->data_dir, SR_FILE_FORMAT)) {
         return SR_OK;
@@ -236,15 +235,11 @@ int sr_join(struct sr_config *config, struct sr_err *err)
         }
     }
     if (status == SR_NOT_FOUND) {
-        status = join_now(config, &joined, err);
-        if (status == SR_OK) {
-            log_joined(joined);
-        }
+        SR_TRY(join_now(config, &joined, err));
+        log_joined(joined);
+    } else {
+        SR_TRY(status);
     }
-    if (status == SR_OK) {
-        sr_rejoin_remove(config);
-        status = sr_joined_apply(config, joined, err);
-    }
-    strongroom__join_reply__free_unpacked(joined, NULL);
-    return status;
+    sr_rejoin_remove(config);
+    return sr_joined_apply(config, joined, err);
 }

@@ -244,19 +244,23 @@ static void serve(struct request *request)
     }
 }
 
+static int receive_frame(struct sr_bulk *bulk, struct sr_frame *frame, struct sr_err *err)
+{
+    SR_TRY(sr_bulk_receive(bulk, frame, err));
+    if (frame->envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST) {
+        return sr_err_set(err, SR_INVALID, "expected a join request, but received message type %d",
+                          (int)frame->envelope->message_case);
+    }
+    return SR_OK;
+}
+
 /* Receives the join request. Returns NULL on an error or any other message. */
 static const Strongroom__JoinRequest *receive(struct sr_join_server *server, struct sr_bulk *bulk)
 {
     unsigned suppressed = 0;
     struct sr_err err = {0};
     struct sr_frame frame;
-    int status = sr_bulk_receive(bulk, &frame, &err);
-    if (status == SR_OK &&
-        frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST) {
-        status =
-            sr_err_set(&err, SR_INVALID, "expected a join request, but received message type %d",
-                       (int)frame.envelope->message_case);
-    }
+    int status = receive_frame(bulk, &frame, &err);
     if (status != SR_OK && sr_log_rate_allows(&server->rejections, &suppressed)) {
         sr_log(SR_LOG_WARN, "join", "failed to receive a join request",
                "address=%s reason=\"%s\" suppressed=%u", sr_bulk_address(bulk), err.text,

@@ -48,23 +48,25 @@ struct sr_config_backup *sr_config_backup_with_access(const struct sr_config_bac
     return &copy->backup;
 }
 
+static int open_both(const struct sr_config_backup *backup, unsigned i, struct sr_err *reason)
+{
+    struct sr_target_config config = sr_config_target_of(backup, &backup->targets[i]);
+    struct sr_target *target = NULL;
+    SR_TRY(sr_target_open(&config, &target, reason));
+    sr_target_close(target);
+    target = NULL;
+    int status = sr_config_open_subject_keys(backup, &backup->targets[i], &target, reason);
+    sr_target_close(target);
+    return status;
+}
+
 /* Other errors than invalid settings are ignored here: a directory may be missing
  * only because it is not mounted yet. */
 static int check_opens(const struct sr_config_source *source, const struct sr_config_backup *backup,
                        unsigned i, struct sr_err *err)
 {
-    struct sr_target_config config = sr_config_target_of(backup, &backup->targets[i]);
-    struct sr_target *target = NULL;
     struct sr_err reason = {0};
-    int status = sr_target_open(&config, &target, &reason);
-    if (status == SR_OK) {
-        sr_target_close(target);
-    }
-    if (status == SR_OK) {
-        target = NULL;
-        status = sr_config_open_subject_keys(backup, &backup->targets[i], &target, &reason);
-        sr_target_close(target);
-    }
+    int status = open_both(backup, i, &reason);
     if (status != SR_INVALID && status != SR_REJECTED) {
         return SR_OK;
     }

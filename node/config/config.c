@@ -135,18 +135,14 @@ static int read_recovery_keys(struct sr_config_source *source, struct sr_err *er
 /* Loads config->policy from @path, and derives config->backup. */
 static int load_policy(const char *path, struct sr_config *config, struct sr_err *err)
 {
-    struct sr_config_source source;
-    int status = sr_config_source_open(&source, path, err);
-    status = status == SR_OK ? check_misplaced(&source, &sr_policy_schema, err) : status;
-    status = status == SR_OK ? read_recovery_keys(&source, err) : status;
-    status = status == SR_OK ? sr_policy_load(&source, &config->policy, err) : status;
-    if (status == SR_OK) {
-        config->backup = sr_config_backup_with_access(config->policy.backup, config->target_access,
-                                                      config->target_access_count);
-        status = sr_config_check_targets(&source, config->backup, err);
-    }
-    sr_config_source_close(&source);
-    return status;
+    SR_AUTO(sr_config_source_close) struct sr_config_source source = {0};
+    SR_TRY(sr_config_source_open(&source, path, err));
+    SR_TRY(check_misplaced(&source, &sr_policy_schema, err));
+    SR_TRY(read_recovery_keys(&source, err));
+    SR_TRY(sr_policy_load(&source, &config->policy, err));
+    config->backup = sr_config_backup_with_access(config->policy.backup, config->target_access,
+                                                  config->target_access_count);
+    return sr_config_check_targets(&source, config->backup, err);
 }
 
 int sr_config_load_policy(const char *path, struct sr_policy *ret, struct sr_err *err)
@@ -187,20 +183,14 @@ static int fill(const struct sr_config_source *source, const char *policy_path,
 static int load_source(const struct sr_config_source *source, const char *policy_path,
                        struct sr_config **ret, struct sr_err *err)
 {
-    struct sr_config *config = sr_zalloc(sizeof(*config));
-    int status = fill(source, policy_path, config, err);
-    if (status == SR_OK) {
-        derive_ids(config);
-        status = sr_config_validate(source, config, err);
+    SR_AUTO_PTR(sr_config_free) struct sr_config *config = sr_zalloc(sizeof(*config));
+    SR_TRY(fill(source, policy_path, config, err));
+    derive_ids(config);
+    SR_TRY(sr_config_validate(source, config, err));
+    if (config->backup != NULL) {
+        SR_TRY(check_backup_algorithms(config->backup, err));
     }
-    if (status == SR_OK && config->backup != NULL) {
-        status = check_backup_algorithms(config->backup, err);
-    }
-    if (status != SR_OK) {
-        sr_config_free(config);
-        return status;
-    }
-    *ret = config;
+    *ret = SR_TAKE(config);
     return SR_OK;
 }
 
@@ -228,13 +218,9 @@ int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
 int sr_config_load_with_policy(const char *path, const char *policy_path, struct sr_config **ret,
                                struct sr_err *err)
 {
-    struct sr_config_source source;
-    int status = sr_config_source_open(&source, path, err);
-    if (status == SR_OK) {
-        status = load_source(&source, policy_path, ret, err);
-    }
-    sr_config_source_close(&source);
-    SR_TRY(status);
+    SR_AUTO(sr_config_source_close) struct sr_config_source source = {0};
+    SR_TRY(sr_config_source_open(&source, path, err));
+    SR_TRY(load_source(&source, policy_path, ret, err));
     if ((*ret)->encryption.openssl_only) {
         sr_name_cipher_use_only_openssl(); /* here, so that offline commands obey it too */
     }

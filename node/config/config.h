@@ -139,6 +139,7 @@ int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
 int sr_config_load_with_policy(const char *path, const char *policy_path, struct sr_config **ret,
                                struct sr_err *err);
 void sr_config_free(struct sr_config *config); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_config_free, struct sr_config *);
 /* Sets the numbers and choices of a zeroed @config to their defaults, and allocates nothing. */
 void sr_config_set_defaults(struct sr_config *config);
 /* Replaces cluster.members with @members, and takes ownership of it. One of @members must be this

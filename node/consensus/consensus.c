@@ -230,6 +230,13 @@ static void tear_down(struct sr_consensus *consensus)
     sr_free(consensus);
 }
 
+static int start_core_and_peers(const struct sr_consensus_options *options,
+                                struct sr_consensus *consensus, struct sr_err *err)
+{
+    SR_TRY(start_core(consensus, options, err));
+    return open_peers(consensus, options, err);
+}
+
 int sr_consensus_start(const struct sr_consensus_options *options, struct sr_consensus **ret,
                        struct sr_err *err)
 {
@@ -245,10 +252,7 @@ int sr_consensus_start(const struct sr_consensus_options *options, struct sr_con
     }
     init_sync(consensus);
     start_threads(consensus);
-    int status = start_core(consensus, options, err);
-    if (status == SR_OK) {
-        status = open_peers(consensus, options, err);
-    }
+    int status = start_core_and_peers(options, consensus, err);
     if (status != SR_OK) {
         tear_down(consensus);
         return status;

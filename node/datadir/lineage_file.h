@@ -14,6 +14,7 @@
  * which accepts NULL. SR_CORRUPT, SR_IO. */
 int sr_lineage_file_read(const char *dir, Strongroom__V1__LineageFile **ret, struct sr_err *err);
 void sr_lineage_file_free(Strongroom__V1__LineageFile *file);
+SR_DEFINE_AUTO_PTR(sr_lineage_file_free, Strongroom__V1__LineageFile *);
 Strongroom__V1__LineageFile *sr_lineage_file_copy(const Strongroom__V1__LineageFile *file);
 /* Replaces the file in @dir durably. Blocks. SR_IO, SR_NO_SPACE. */
 int sr_lineage_file_write(const char *dir, const Strongroom__V1__LineageFile *file,

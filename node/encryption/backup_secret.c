@@ -53,15 +53,13 @@ static int propose_new_secret(struct sr_rotation *rotation,
 
 int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    int status = sr_rotation_check_membership(rotation, err);
+    SR_TRY(sr_rotation_check_membership(rotation, err));
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(rotation->options.store);
-    if (status == SR_OK) {
-        status = catalog->epoch > 0
-                     ? propose_new_secret(rotation, catalog, actor, err)
-                     : sr_err_set(err, SR_REJECTED,
-                                  "there is no backup secret: the cluster makes no backups");
+    if (catalog->epoch == 0) {
+        return sr_err_set(err, SR_REJECTED,
+                          "there is no backup secret: the cluster makes no backups");
     }
-    SR_TRY(status);
+    SR_TRY(propose_new_secret(rotation, catalog, actor, err));
     sr_log(SR_LOG_WARN, "encryption", "backup secret rotated",
            "actor=\"%s\" hint=\"record the fingerprint that strongroom key list shows\"", actor);
     (void)sr_backup_secret_backfill_time(rotation, err); /* on failure, the leader does it */

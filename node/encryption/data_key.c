@@ -17,12 +17,9 @@
 static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
                           const char *actor, struct sr_err *err)
 {
-    struct sr_master_keys *master_keys = NULL;
-    int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
-    status =
-        status == SR_OK ? sr_rotation_write(rotation, master_keys, change, actor, err) : status;
-    sr_master_keys_free(master_keys);
-    return status;
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *master_keys = NULL;
+    SR_TRY(sr_rotation_get_master_keys(rotation, &master_keys, err));
+    return sr_rotation_write(rotation, master_keys, change, actor, err);
 }
 
 int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
@@ -57,17 +54,23 @@ static bool needs_snapshot(const struct sr_rotation *rotation)
     return false;
 }
 
+static int copy_and_catch_up(struct sr_rotation *rotation, struct sr_reencrypt *reencrypt,
+                             struct sr_err *err)
+{
+    if (needs_snapshot(rotation)) {
+        return sr_err_set(err, SR_AGAIN, "this node is receiving a snapshot");
+    }
+    if (!is_current(rotation, reencrypt->copy)) {
+        SR_TRY(sr_reencrypt_discard(reencrypt, err));
+        SR_TRY(sr_reencrypt_copy(reencrypt, rotation->config, err));
+    }
+    return sr_reencrypt_catch_up(reencrypt, err);
+}
+
 static int update_copy(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_reencrypt *reencrypt = &rotation->reencrypt;
-    int status = needs_snapshot(rotation)
-                     ? sr_err_set(err, SR_AGAIN, "this node is receiving a snapshot")
-                     : SR_OK;
-    if (status == SR_OK && !is_current(rotation, reencrypt->copy)) {
-        status = sr_reencrypt_discard(reencrypt, err);
-        status = status == SR_OK ? sr_reencrypt_copy(reencrypt, rotation->config, err) : status;
-    }
-    status = status == SR_OK ? sr_reencrypt_catch_up(reencrypt, err) : status;
+    int status = copy_and_catch_up(rotation, reencrypt, err);
     if (status != SR_OK && status != SR_CLOSED) {
         struct sr_err ignored; /* the next attempt will report it */
         (void)sr_reencrypt_discard(reencrypt, &ignored);
@@ -132,19 +135,25 @@ static void truncate_log(struct sr_rotation *rotation)
     }
 }
 
+static int destroy_old_keys(struct sr_rotation *rotation, struct sr_err *err)
+{
+    if (!is_current(rotation, rotation->options.store)) {
+        return SR_OK;
+    }
+    int status = sr_raftlog_reencrypt(rotation->options.log, err);
+    if (status == SR_AGAIN) {
+        truncate_log(rotation);
+        return SR_OK;
+    }
+    SR_TRY(status);
+    return change_keyring(rotation, SR_KEYRING_DESTROY, rotation->config->name, err);
+}
+
 static int retire(struct sr_rotation *rotation, struct sr_err *err)
 {
-    int status = sr_reencrypt_discard(&rotation->reencrypt, err);
+    SR_TRY(sr_reencrypt_discard(&rotation->reencrypt, err));
     pthread_mutex_lock(&rotation->rotate_mutex);
-    if (status == SR_OK && is_current(rotation, rotation->options.store)) {
-        status = sr_raftlog_reencrypt(rotation->options.log, err);
-        if (status == SR_AGAIN) {
-            truncate_log(rotation);
-            status = SR_OK;
-        } else if (status == SR_OK) {
-            status = change_keyring(rotation, SR_KEYRING_DESTROY, rotation->config->name, err);
-        }
-    }
+    int status = destroy_old_keys(rotation, err);
     pthread_mutex_unlock(&rotation->rotate_mutex);
     return status;
 }

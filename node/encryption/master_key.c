@@ -111,44 +111,38 @@ static int handle_unchanged_key(struct sr_rotation *rotation, const char *actor,
  * out. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    struct sr_master_keys *master_keys = NULL;
-    struct sr_master_keys *again = NULL;
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *master_keys = NULL;
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *again = NULL;
     size_t position = 0;
-    int status = fetch_master_keys(rotation, &master_keys, err);
-    if (status == SR_OK &&
-        sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) ==
+    SR_TRY(fetch_master_keys(rotation, &master_keys, err));
+    if (sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) ==
             SR_OK &&
         position == 0) {
-        status = handle_unchanged_key(rotation, actor, err);
-    } else if (status == SR_OK) {
-        status = fetch_master_keys(rotation, &again, err);
-        if (status == SR_OK) {
-            status = CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
-                         ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
-                         : sr_err_set(err, SR_KEY,
-                                      "the source returns a different master key each time");
-        }
+        return handle_unchanged_key(rotation, actor, err);
     }
-    sr_master_keys_free(master_keys);
-    sr_master_keys_free(again);
-    return status;
+    SR_TRY(fetch_master_keys(rotation, &again, err));
+    return CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
+               ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
+               : sr_err_set(err, SR_KEY, "the source returns a different master key each time");
+}
+
+static int rewrap_if_changed(struct sr_rotation *rotation, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *master_keys = NULL;
+    size_t position = 0;
+    SR_TRY(fetch_master_keys(rotation, &master_keys, err));
+    SR_TRY(sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err));
+    if (position != 0) {
+        SR_TRY(sr_master_key_rewrap(rotation, "a local command", err));
+    }
+    return SR_OK;
 }
 
 /* Succeeds without a change if the first key is in use, so that a request can be repeated. */
 static int rewrap_on_request(struct sr_rotation *rotation, struct sr_err *err)
 {
-    struct sr_master_keys *master_keys = NULL;
-    size_t position = 0;
     pthread_mutex_lock(&rotation->rotate_mutex);
-    int status = fetch_master_keys(rotation, &master_keys, err);
-    if (status == SR_OK) {
-        status =
-            sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err);
-    }
-    sr_master_keys_free(master_keys);
-    if (status == SR_OK && position != 0) {
-        status = sr_master_key_rewrap(rotation, "a local command", err);
-    }
+    int status = rewrap_if_changed(rotation, err);
     pthread_mutex_unlock(&rotation->rotate_mutex);
     return status;
 }

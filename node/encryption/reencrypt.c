@@ -103,15 +103,20 @@ static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *wri
     return status;
 }
 
+static int copy_state(struct copy_job *copy_job)
+{
+    SR_AUTO_PTR(sr_snapshot_writer_close) struct sr_snapshot_writer *writer = NULL;
+
+    SR_TRY(sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err));
+    SR_TRY(copy_chunks(copy_job, writer, copy_job->err));
+    return sr_snapshot_writer_finish(writer, copy_job->err);
+}
+
 static void *copy_main(void *arg)
 {
     struct copy_job *copy_job = arg;
-    struct sr_snapshot_writer *writer = NULL;
     sr_background_thread();
-    int status = sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err);
-    status = status == SR_OK ? copy_chunks(copy_job, writer, copy_job->err) : status;
-    copy_job->status = status == SR_OK ? sr_snapshot_writer_finish(writer, copy_job->err) : status;
-    sr_snapshot_writer_close(writer);
+    copy_job->status = copy_state(copy_job);
     return NULL;
 }
 
@@ -278,15 +283,21 @@ static int compare(struct sr_reencrypt *reencrypt, struct sr_err *err)
                             indexes[0]);
 }
 
+static int replay_and_compare(struct sr_reencrypt *reencrypt, struct sr_err *err)
+{
+    SR_TRY(sr_entries_replay(reencrypt->copy, reencrypt->log,
+                             sr_store_applied_index(reencrypt->store), true, err));
+    return compare(reencrypt, err);
+}
+
 int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     const char *path = SR_PATH(reencrypt->dir->path, COPY_DIR);
-    int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
-                                   sr_store_applied_index(reencrypt->store), true, err);
-    status = status == SR_OK ? compare(reencrypt, err) : status;
+    int status = replay_and_compare(reencrypt, err);
     close_copy(reencrypt);
+    SR_TRY(status);
     /* A partially received snapshot may need the old key. */
-    SR_TRY(status == SR_OK ? sr_incoming_discard(reencrypt->dir, err) : status);
+    SR_TRY(sr_incoming_discard(reencrypt->dir, err));
     SR_TRY(sr_file_sync_dir(path, err));
     SR_TRY(exchange(path, reencrypt->dir->state_path, err));
     SR_TRY(sr_file_sync_parent(path, err));

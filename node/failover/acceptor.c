@@ -355,9 +355,10 @@ int sr_failover_accept(const Strongroom__V1__LineageFile *file, const sr_failove
 {
     struct check check = {
         .call = call, .request = call->request, .own = own, .verifier = verifier, .err = err};
-    SR_TRY(sr_lineage_successor(file->successor, own->header->cluster_id) != NULL
-               ? reject(&check, "this node is restarting in the new cluster")
-               : check_request(&check));
+    if (sr_lineage_successor(file->successor, own->header->cluster_id) != NULL) {
+        return reject(&check, "this node is restarting in the new cluster");
+    }
+    SR_TRY(check_request(&check));
     read_statuses(&check);
     if (call->request->decision != NULL) {
         SR_TRY(check_region(&check));

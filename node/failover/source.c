@@ -132,17 +132,16 @@ static int complete(const struct sr_failover_storage *storage, const Strongroom_
 int sr_source_finish(const struct sr_failover_storage *storage, uint64_t self, uint64_t cluster_id,
                      Strongroom__Lineage **ret, struct sr_err *err)
 {
-    Strongroom__Lineage *found = NULL;
-    int status = find_promotion(storage, &found, err);
-    const Strongroom__Promotion *promotion = sr_lineage_last(found);
     *ret = NULL;
+    SR_AUTO_PTR(sr_lineage_free) Strongroom__Lineage *found = NULL;
+    SR_TRY(find_promotion(storage, &found, err));
+    const Strongroom__Promotion *promotion = sr_lineage_last(found);
     if (promotion != NULL && promotion->from_cluster_id == cluster_id &&
         promotion->voters[0] == self) {
         if (storage->log_state->last_index == promotion->last_index + 1) {
-            status = append_configuration(storage, promotion, err);
+            SR_TRY(append_configuration(storage, promotion, err));
         }
-        status = status == SR_OK ? complete(storage, found, ret, err) : status;
+        SR_TRY(complete(storage, found, ret, err));
     }
-    sr_lineage_free(found);
-    return status;
+    return SR_OK;
 }

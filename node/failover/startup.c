@@ -52,18 +52,15 @@ static int become_source(struct sr_datadir *dir, const struct sr_failover_storag
                          struct sr_err *err)
 {
     const Strongroom__V1__LineageFile *file = dir->lineage;
-    Strongroom__Lineage *lineage = NULL;
-    int status = storage->log_state->last_index == sr_lineage_last(file->successor)->last_index
-                     ? sr_source_begin(storage, file->successor, file->client, err)
-                     : SR_OK;
-    if (status == SR_OK) {
-        status = sr_source_finish(storage, dir->member_id, dir->current_cluster_id, &lineage, err);
+    SR_AUTO_PTR(sr_lineage_free) Strongroom__Lineage *lineage = NULL;
+    if (storage->log_state->last_index == sr_lineage_last(file->successor)->last_index) {
+        SR_TRY(sr_source_begin(storage, file->successor, file->client, err));
     }
+    SR_TRY(sr_source_finish(storage, dir->member_id, dir->current_cluster_id, &lineage, err));
     if (lineage != NULL) {
-        status = enter_cluster(dir, lineage, "promoted to the source of a new cluster", err);
+        SR_TRY(enter_cluster(dir, lineage, "promoted to the source of a new cluster", err));
     }
-    sr_lineage_free(lineage);
-    return status;
+    return SR_OK;
 }
 
 static int check_follower(const struct sr_datadir *dir, const struct sr_failover_storage *storage,

@@ -219,21 +219,15 @@ int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *
 {
     sr_check(target->address != NULL && tls != NULL && stop != NULL);
     uint64_t deadline_ms = deadline_after(timeout_ms);
-    struct sr_blocking *blocking = sr_zalloc(sizeof(*blocking));
+    SR_AUTO_PTR(sr_blocking_close) struct sr_blocking *blocking = sr_zalloc(sizeof(*blocking));
     blocking->fd = -1;
     blocking->stop = stop;
     blocking->is_broken = true; /* no TLS shutdown before the handshake completes */
-    int status = connect_by_name(blocking, target->address, deadline_ms, err);
-    if (status == SR_OK) {
-        status = do_handshake(blocking, target, tls, deadline_ms, err);
-    }
-    if (status != SR_OK) {
-        sr_blocking_close(blocking);
-        return status;
-    }
+    SR_TRY(connect_by_name(blocking, target->address, deadline_ms, err));
+    SR_TRY(do_handshake(blocking, target, tls, deadline_ms, err));
     blocking->is_broken = false;
     blocking->tls = sr_tls_reference(tls);
-    *ret = blocking;
+    *ret = SR_TAKE(blocking);
     return SR_OK;
 }
 

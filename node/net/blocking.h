@@ -33,6 +33,7 @@ int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *
                         const atomic_bool *stop, unsigned timeout_ms, struct sr_blocking **ret,
                         struct sr_err *err);
 void sr_blocking_close(struct sr_blocking *blocking); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_blocking_close, struct sr_blocking *);
 
 /* These transfer exactly @size bytes. SR_NETWORK: the connection failed or the peer closed it.
  * SR_REJECTED: the peer sent a TLS alert. SR_TIMEOUT: incomplete after @timeout_ms. SR_CLOSED. */

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "node/net/address.h"
 
@@ -84,33 +85,25 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 int sr_listen(const char *address_text, int *ret_fd, struct sr_err *err)
 {
     struct sockaddr_storage address;
-    int status = sr_address_resolve(address_text, &address, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_address_resolve(address_text, &address, err));
+    SR_AUTO(sr_fd_close)
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return sr_err_errno(err, SR_NETWORK, errno, "open a socket");
     }
     int on = 1;
-    const char *step = "set options of";
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0) {
-        goto out;
+        return sr_err_errno(err, SR_NETWORK, errno, "set options of %.255s", address_text);
     }
-    step = "bind";
     if (bind(fd, (struct sockaddr *)&address, sr_address_size(&address)) != 0) {
-        goto out;
+        return sr_err_errno(err, SR_NETWORK, errno, "bind %.255s", address_text);
     }
-    step = "listen on";
     if (listen(fd, BACKLOG) != 0) {
-        goto out;
+        return sr_err_errno(err, SR_NETWORK, errno, "listen on %.255s", address_text);
     }
     *ret_fd = fd;
+    fd = -1;
     return SR_OK;
-out:
-    status = sr_err_errno(err, SR_NETWORK, errno, "%s %.255s", step, address_text);
-    close(fd);
-    return status;
 }
 
 int sr_listener_open(const struct sr_listener_options *options, struct sr_listener **ret,

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/file.h"
 #include "base/secret.h"
 #include "node/net/tls.h"
 #include "node/net/tls_heap.h"
@@ -145,29 +146,24 @@ static int check_mode(int fd, const char *path, struct sr_err *err)
 static int load_key_of(SSL_CTX *ctx, int fd, const char *path, struct sr_err *err)
 {
     uint8_t *pem = sr_secret_alloc(KEY_FILE_BYTES_MAX);
+    SR_AUTO_SECRET_FREE(pem, KEY_FILE_BYTES_MAX);
     size_t size = 0;
-    int status = read_key(fd, path, pem, &size, err);
-    if (status == SR_OK) {
-        status = parse_key(ctx, path, pem, size, err);
-    }
-    sr_secret_free(pem, KEY_FILE_BYTES_MAX);
-    return status;
+    SR_TRY(read_key(fd, path, pem, &size, err));
+    return parse_key(ctx, path, pem, size, err);
 }
 
 static int load_key(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err)
 {
     const char *path = files->private_key;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    SR_AUTO(sr_fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_INVALID, errno,
                             "private key %s", path);
     }
-    int status = files->key_may_be_exposed ? SR_OK : check_mode(fd, path, err);
-    if (status == SR_OK) {
-        status = load_key_of(ctx, fd, path, err);
+    if (!files->key_may_be_exposed) {
+        SR_TRY(check_mode(fd, path, err));
     }
-    close(fd);
-    return status;
+    return load_key_of(ctx, fd, path, err);
 }
 
 /* The certificate comes first, because the key is checked against it. */

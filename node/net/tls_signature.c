@@ -109,19 +109,22 @@ static int check_signer(X509 *certificate, const Strongroom__Signature *signatur
     return matches ? SR_OK : sr_err_set(err, SR_REJECTED, "the signature does not match");
 }
 
+/* Also discards the errors of a failed verification. */
+static void chain_close(STACK_OF(X509) * *chain)
+{
+    sk_X509_pop_free(*chain, X509_free);
+    ERR_clear_error();
+}
+
 int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature *signature,
                            struct sr_bytes digest, const char *member,
                            enum sr_tls_tolerance tolerance, struct sr_err *err)
 {
-    STACK_OF(X509) *chain = sk_X509_new_null();
+    SR_AUTO(chain_close) STACK_OF(X509) *chain = sk_X509_new_null();
     sr_check(chain != NULL);
-    int status = decode_chain(signature->certificates, chain)
-                     ? check_chain(port, chain, tolerance, err)
-                     : sr_err_set(err, SR_REJECTED, "the certificate is malformed");
-    if (status == SR_OK) {
-        status = check_signer(sk_X509_value(chain, 0), signature, digest, member, err);
+    if (!decode_chain(signature->certificates, chain)) {
+        return sr_err_set(err, SR_REJECTED, "the certificate is malformed");
     }
-    sk_X509_pop_free(chain, X509_free);
-    ERR_clear_error();
-    return status;
+    SR_TRY(check_chain(port, chain, tolerance, err));
+    return check_signer(sk_X509_value(chain, 0), signature, digest, member, err);
 }

@@ -42,6 +42,7 @@ bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms);
 /* Creates the server side. Takes ownership of @blocking, whose hello the loop has already read. */
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop);
 void sr_bulk_close(struct sr_bulk *bulk); /* shuts down gracefully; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_bulk_close, struct sr_bulk *);
 
 /* As sr_blocking_write. */
 int sr_bulk_send(struct sr_bulk *bulk, const Strongroom__Envelope *envelope,

@@ -140,13 +140,19 @@ static void add_pending_handshake(struct rpc_connection *connection, uv_os_sock_
 
 /* ---- HTTP/2 or HTTP/1.1 ---- */
 
+static int open_session(struct rpc_connection *connection, bool is_http2, struct sr_err *err)
+{
+    SR_TRY(rpc_session_new(connection, &connection->session, err));
+    if (!is_http2) {
+        SR_TRY(rpc_http1_new(connection, &connection->http1, err));
+    }
+    return SR_OK;
+}
+
 static bool start_session(struct rpc_connection *connection, bool is_http2)
 {
     struct sr_err err;
-    int status = rpc_session_new(connection, &connection->session, &err);
-    if (status == SR_OK && !is_http2) {
-        status = rpc_http1_new(connection, &connection->http1, &err);
-    }
+    int status = open_session(connection, is_http2, &err);
     if (status != SR_OK) {
         rpc_connection_reject(connection, err.text);
         return false;

@@ -127,6 +127,7 @@ void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max);
 void sr_rpc_set_request_bytes_max(struct sr_rpc *rpc, size_t bytes);
 /* Frees a stopped server; accepts NULL. Delivers the remaining messages on this thread. */
 void sr_rpc_free(struct sr_rpc *rpc);
+SR_DEFINE_AUTO_PTR(sr_rpc_free, struct sr_rpc *);
 
 /* ---- Metrics; any thread may read them ---- */
 

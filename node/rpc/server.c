@@ -42,14 +42,10 @@ static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *opti
 int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struct sr_err *err)
 {
     sr_check(options->loop_count >= 1 && options->loop_count <= RPC_LOOPS_MAX);
-    struct sr_rpc *rpc = rpc_new(options);
-    int status = sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err);
-    status = status == SR_OK ? open_components(rpc, options, err) : status;
-    if (status != SR_OK) {
-        sr_rpc_free(rpc);
-        return status;
-    }
-    *ret = rpc;
+    SR_AUTO_PTR(sr_rpc_free) struct sr_rpc *rpc = rpc_new(options);
+    SR_TRY(sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err));
+    SR_TRY(open_components(rpc, options, err));
+    *ret = SR_TAKE(rpc);
     return SR_OK;
 }
 
@@ -57,20 +53,16 @@ int sr_rpc_open_admin(const struct sr_rpc_admin_options *options, struct sr_rpc 
                       struct sr_err *err)
 {
     const struct sr_rpc_options common = {.listen = options->listen, .loop_count = 1};
-    struct sr_rpc *rpc = rpc_new(&common);
+    SR_AUTO_PTR(sr_rpc_free) struct sr_rpc *rpc = rpc_new(&common);
     rpc->is_admin = true;
     rpc->page_policy = options->policy;
-    int status = options->tls == NULL
-                     ? SR_OK
-                     : sr_tls_admin_new(options->tls, options->accepts_anonymous, &rpc->tls, err);
-    status = status == SR_OK ? open_components(rpc, &common, err) : status;
-    if (status != SR_OK) {
-        sr_rpc_free(rpc);
-        return status;
+    if (options->tls != NULL) {
+        SR_TRY(sr_tls_admin_new(options->tls, options->accepts_anonymous, &rpc->tls, err));
     }
+    SR_TRY(open_components(rpc, &common, err));
     rpc->loops[0].handshakes.slots = options->connections_max;
     rpc->loops[0].handler = options->handler;
-    *ret = rpc;
+    *ret = SR_TAKE(rpc);
     return SR_OK;
 }
 

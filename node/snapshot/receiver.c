@@ -261,8 +261,10 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     SR_TRY(connect_to(attempt, err));
     SR_TRY(begin_snapshot(attempt, err));
     while (!last) {
-        SR_TRY(is_obsolete(attempt) ? abort_attempt(attempt, err)
-                                    : receive_chunk(attempt, &last, err));
+        if (is_obsolete(attempt)) {
+            return abort_attempt(attempt, err);
+        }
+        SR_TRY(receive_chunk(attempt, &last, err));
     }
     return finish_snapshot(attempt, err);
 }

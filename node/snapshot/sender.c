@@ -241,13 +241,14 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
         return reject_transfer(transfer, SR_LIMIT, err);
     }
     int status = open_snapshot(transfer, &position, &resumed, err);
-    if (status == SR_OK && transfer->slot->info.index <= after) {
-        status = sr_err_set(err, SR_NOT_FOUND,
-                            "the flushed state is at index %" PRIu64 ", not yet beyond %" PRIu64,
-                            transfer->slot->info.index, after);
-    }
     if (status != SR_OK) {
         return reject_transfer(transfer, status, err);
+    }
+    if (transfer->slot->info.index <= after) {
+        sr_err_set(err, SR_NOT_FOUND,
+                   "the flushed state is at index %" PRIu64 ", not yet beyond %" PRIu64,
+                   transfer->slot->info.index, after);
+        return reject_transfer(transfer, SR_NOT_FOUND, err);
     }
     status = send_begin(transfer, resumed, err);
     transfer->is_disconnected = status != SR_OK && status != SR_CLOSED;

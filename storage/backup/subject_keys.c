@@ -208,11 +208,12 @@ int sr_object_open(const char *name, const char *fingerprint,
     sr_arena_init(&arena, SR_SIGNED_BYTES_MAX);
     const Strongroom__SubjectKeys *body = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
         &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
-    SR_TRY(body != NULL &&
-                   (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
-               ? check_body(body, name, file, err)
-               : sr_err_set(err, SR_CORRUPT,
-                            "foreign: it is signed by another key, or written by a newer version"));
+    if (body == NULL ||
+        (fingerprint != SR_OBJECT_ANY_SIGNER && !is_trusted(body, signer, fingerprint))) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "foreign: it is signed by another key, or written by a newer version");
+    }
+    SR_TRY(check_body(body, name, file, err));
     if (keyring != NULL) {
         SR_TRY(decrypt(body, signer, keyring, file, err));
     }

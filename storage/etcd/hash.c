@@ -131,8 +131,10 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     struct sr_snapshot_chunk chunk = {0};
     SR_TRY(sr_snapshot_reader_open_backup(store, 0, &reader, err));
     while (!chunk.last) {
-        SR_TRY(atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
-                                     : sr_snapshot_reader_next(reader, &chunk, err));
+        if (atomic_load(stopping)) {
+            return sr_err_set(err, SR_CLOSED, "canceled");
+        }
+        SR_TRY(sr_snapshot_reader_next(reader, &chunk, err));
         if (chunk.data.data[0] == SR_SNAPSHOT_HEADER) {
             SR_TRY(begin(&hasher, chunk.data, revision, err));
         } else if (chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {

@@ -345,8 +345,6 @@ static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
 static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
-    int status = SR_OK;
-
     if (reader->chunk.size > 0 && reader->chunk.data[0] == SR_SNAPSHOT_SUBJECTS) {
         sr_buf_wipe(&reader->chunk);
     }
@@ -370,6 +368,7 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
         return sr_subjects_pack(reader->store->subjects, point,
                                 (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS, &reader->chunk, err);
     }
+    int status = SR_OK;
     do {
         status = fill_batch(reader, after, err);
     } while (status == SR_AGAIN);

@@ -258,7 +258,8 @@ static int from_container(struct exchange *exchange, const char *base, const cha
         (void)snprintf(exchange->header, sizeof(exchange->header), "Authorization: %s",
                        exchange->token);
     }
-    SR_TRY(status == SR_OK ? request(exchange, "GET", base, path, err) : status);
+    SR_TRY(status);
+    SR_TRY(request(exchange, "GET", base, path, err));
     return parse_response(exchange, ret, err);
 }
 
@@ -280,7 +281,8 @@ static int from_instance(struct exchange *exchange, struct sr_credentials *ret, 
     status = set_token(exchange, exchange->response, err);
     (void)snprintf(exchange->header, sizeof(exchange->header), "X-aws-ec2-metadata-token: %s",
                    exchange->token);
-    SR_TRY(status == SR_OK ? request(exchange, "GET", base, path, err) : status);
+    SR_TRY(status);
+    SR_TRY(request(exchange, "GET", base, path, err));
     /* the response is the name of the role */
     size_t used = strlen(path);
     (void)snprintf(path + used, sizeof(path) - used, "%.*s",

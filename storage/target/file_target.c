@@ -366,11 +366,11 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
         }
         if (got < 0) {
             return sr_file_fail(err, "read");
-        } else if (got == 0) {
-            return sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
-        } else {
-            SR_TRY(check_canceled(target, err));
         }
+        if (got == 0) {
+            return sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
+        }
+        SR_TRY(check_canceled(target, err));
         offset += (uint64_t)got;
         size -= (uint64_t)got;
         target->stats.received_bytes += (uint64_t)got;

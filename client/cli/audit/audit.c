@@ -219,6 +219,16 @@ static int audit_show_status(struct audit *audit)
     return EXIT_DONE;
 }
 
+static int follow_node(struct audit *audit, const struct audit_follow *options)
+{
+    SR_TRY(audit_log_add_node(&audit->log, audit->remote, &audit->err));
+    SR_TRY(check_signers(audit));
+    struct audit_coverage coverage = {.query = &audit->query};
+    audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
+    (void)audit_coverage_warn(&coverage, false);
+    return audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, options, &audit->err);
+}
+
 static int search_after(struct audit *audit, const struct audit_follow *options)
 {
     if (audit->file_count > 0 || option_is_set(audit->ctx, "--from") ||
@@ -226,15 +236,7 @@ static int search_after(struct audit *audit, const struct audit_follow *options)
         return command_usage(audit, "--follow, --cursor, and --after read a node: they cannot be "
                                     "combined with a FILE, --from, --manifests, or --anchor");
     }
-    int status = audit_log_add_node(&audit->log, audit->remote, &audit->err);
-    status = status == SR_OK ? check_signers(audit) : status;
-    if (status == SR_OK) {
-        struct audit_coverage coverage = {.query = &audit->query};
-        audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
-        (void)audit_coverage_warn(&coverage, false);
-        status =
-            audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, options, &audit->err);
-    }
+    int status = follow_node(audit, options);
     if (status == SR_LIMIT || status == SR_NETWORK) {
         return output_failure(
             audit->command, EXIT_FAILED,
@@ -290,6 +292,15 @@ static int finish_search(struct audit *audit, const struct audit_coverage *cover
                      "search");
 }
 
+static int search_log(struct audit *audit, struct audit_coverage *coverage)
+{
+    SR_TRY(audit->file_count > 0 ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
+                                 : audit_log_add_node(&audit->log, audit->remote, &audit->err));
+    SR_TRY(cover_moved(audit, NULL));
+    SR_TRY(check_signers(audit));
+    return audit_log_search(&audit->log, &audit->query, coverage, print_match, audit, &audit->err);
+}
+
 static int audit_search(struct audit *audit)
 {
     struct audit_follow options = {.query = &audit->query,
@@ -302,21 +313,25 @@ static int audit_search(struct audit *audit)
     struct audit_coverage coverage = {.query = &audit->query};
     audit->log.skips_gaps = true;
     audit->log.moved.on_gap = warn_of_gap;
-    int status = audit->file_count > 0
-                     ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
-                     : audit_log_add_node(&audit->log, audit->remote, &audit->err);
-    status = status == SR_OK ? cover_moved(audit, NULL) : status;
-    status = status == SR_OK ? check_signers(audit) : status;
-    if (status == SR_OK) {
-        status = audit_log_search(&audit->log, &audit->query, &coverage, print_match, audit,
-                                  &audit->err);
-    }
+    int status = search_log(audit, &coverage);
     return status == SR_OK ? finish_search(audit, &coverage) : audit_fail(audit);
 }
 
 static int write_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
 {
     return sr_audit_export_write(arg, block->bytes, err);
+}
+
+static int write_export(struct audit_log *log, const char *path, int fd, FILE *file,
+                        struct sr_err *err)
+{
+    SR_TRY(sr_audit_export_write(
+        file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err));
+    SR_TRY(audit_log_verify(log, write_block, file, err));
+    if (fflush(file) != 0 || fsync(fd) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "write %s", path);
+    }
+    return SR_OK;
 }
 
 static int audit_export(struct audit *audit)
@@ -335,12 +350,7 @@ static int audit_export(struct audit *audit)
                               "specify a new file in a writable directory", "create %s: %s", path,
                               strerror(errno));
     }
-    int status = sr_audit_export_write(
-        file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
-    status = status == SR_OK ? audit_log_verify(log, write_block, file, err) : status;
-    if (status == SR_OK && (fflush(file) != 0 || fsync(fd) != 0)) {
-        status = sr_err_errno(err, SR_IO, errno, "write %s", path);
-    }
+    int status = write_export(log, path, fd, file, err);
     (void)fclose(file);
     if (status != SR_OK) {
         (void)unlink(path);
@@ -372,22 +382,27 @@ static int report_unverified(const struct audit *audit)
     return code;
 }
 
-static int audit_verify(struct audit *audit)
+static int add_copies(struct audit *audit, struct audit_log *log)
 {
-    struct audit_log *log = &audit->log;
-    int status = SR_OK;
-    for (int i = 0; status == SR_OK && i < audit->file_count; i++) {
-        status = audit_log_add_file(log, audit->files[i], &audit->err);
+    for (int i = 0; i < audit->file_count; i++) {
+        SR_TRY(audit_log_add_file(log, audit->files[i], &audit->err));
         /* Nodes must still have the entries of a file, whereas another file may be older. */
         struct sr_audit_anchor head = {.time_ms = UINT64_MAX};
-        if (status == SR_OK && audit->with_nodes) {
+        if (audit->with_nodes) {
             head.link = log->copies[i]->checkpoint.head;
             sr_buf_append(&log->anchors, &head, sizeof(head));
         }
     }
-    if (status == SR_OK && audit->with_nodes) {
-        status = audit_log_add_members(log, audit->remote, &audit->err);
+    if (audit->with_nodes) {
+        SR_TRY(audit_log_add_members(log, audit->remote, &audit->err));
     }
+    return SR_OK;
+}
+
+static int audit_verify(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = add_copies(audit, log);
     if (status != SR_OK || cover_moved(audit, "verify") != SR_OK || check_signers(audit) != SR_OK ||
         audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
         return audit_fail(audit);

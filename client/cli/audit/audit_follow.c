@@ -60,8 +60,8 @@ static int start(struct follower *follower, const struct sr_audit_checkpoint *ch
     if (status == SR_NOT_FOUND) {
         follower->at = follower->has_hash ? *base : (struct sr_audit_link){0};
         follower->at.number += follower->options->after;
-    } else if (status != SR_OK) {
-        return status;
+    } else {
+        SR_TRY(status);
     }
     if (follower->at.number < base->number) {
         return sr_err_set(err, SR_LIMIT,
@@ -87,19 +87,20 @@ static void print_entry(void *arg, const struct sr_audit_entry *entry)
 
 static int print_blocks(struct follower *follower, struct sr_reader *page, struct sr_err *err)
 {
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(page) > 0) {
+    while (sr_reader_left(page) > 0) {
         struct sr_audit_block block;
         struct sr_audit_link at = follower->at;
         if (!sr_audit_block_read(page, &block)) {
             return sr_audit_corrupt(err, at.number + 1, "truncated: the node did not return it");
         }
-        status = follower->has_hash ? sr_audit_link_advance(&at, &block, err) : SR_OK;
-        status = status == SR_OK ? sr_audit_block_each(&block, print_entry, follower, err) : status;
+        if (follower->has_hash) {
+            SR_TRY(sr_audit_link_advance(&at, &block, err));
+        }
+        SR_TRY(sr_audit_block_each(&block, print_entry, follower, err));
         follower->at = block.end;
         follower->has_hash = true;
     }
-    return status;
+    return SR_OK;
 }
 
 static int save_cursor(const struct follower *follower, struct sr_err *err)
@@ -130,7 +131,10 @@ static int print_page(struct follower *follower, struct sr_err *err)
         return err->status = is_transient ? SR_NETWORK : SR_REJECTED;
     }
     struct sr_reader page = sr_reader_of(response->blocks.data, response->blocks.len);
-    SR_TRY(page.size == 0 ? SR_NOT_FOUND : print_blocks(follower, &page, err));
+    if (page.size == 0) {
+        return SR_NOT_FOUND;
+    }
+    SR_TRY(print_blocks(follower, &page, err));
     return save_cursor(follower, err);
 }
 

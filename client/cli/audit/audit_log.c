@@ -57,17 +57,14 @@ static const Strongroom__V1__AuditStatusResponse *fetch_status(struct sr_remote 
 static int find_newly_moved(struct node_copy *node, uint64_t at, struct sr_err *err)
 {
     const Strongroom__V1__AuditStatusResponse *response = fetch_status(&node->remote, err);
-    struct sr_audit_checkpoint now = {0};
-    int status = response == NULL
-                     ? err->status
-                     : sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &now, err);
-    if (status == SR_OK) {
-        status = now.expiry.base.number <= at && at < now.prune_record.base.number
-                     ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
-                     : sr_err_set(err, SR_AGAIN, "the node no longer has the next entry");
+    SR_AUTO(sr_audit_checkpoint_close) struct sr_audit_checkpoint now = {0};
+    if (response == NULL) {
+        return err->status;
     }
-    sr_audit_checkpoint_close(&now);
-    return status;
+    SR_TRY(sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &now, err));
+    return now.expiry.base.number <= at && at < now.prune_record.base.number
+               ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
+               : sr_err_set(err, SR_AGAIN, "the node no longer has the next entry");
 }
 
 static int next_in_database(struct node_copy *node, uint64_t after, struct sr_audit_block *ret,
@@ -263,14 +260,13 @@ int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *e
 
 static int add_manifest(struct audit_log *log, const char *path, struct sr_err *err)
 {
-    struct sr_buf file = {0};
-    struct sr_manifest *manifest = NULL;
-    int status = input_read(path, SR_SIGNED_BYTES_MAX, &file, err);
-    if (status == SR_OK) {
-        status = sr_manifest_open((struct sr_bytes){file.data, file.size},
-                                  &(struct sr_manifest_expect){0}, &manifest, err);
-    }
-    if (status == SR_OK && manifest->body->audit_until > 0) {
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    SR_TRY_PREFIX(input_read(path, SR_SIGNED_BYTES_MAX, &file, err), err, "%s", path);
+    SR_TRY_PREFIX(sr_manifest_open((struct sr_bytes){file.data, file.size},
+                                   &(struct sr_manifest_expect){0}, &manifest, err),
+                  err, "%s", path);
+    if (manifest->body->audit_until > 0) {
         struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
                                          .time_ms = manifest->body->finished_ms + CLOCK_SKEW_MS};
         memcpy(anchor.link.hash, manifest->body->audit_hash.data, SR_AUDIT_HASH_BYTES);
@@ -284,9 +280,7 @@ static int add_manifest(struct audit_log *log, const char *path, struct sr_err *
             sr_buf_append(&log->signers, manifest->public_key, SR_SIGNING_BYTES);
         }
     }
-    sr_manifest_free(manifest);
-    sr_buf_close(&file);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+    return SR_OK;
 }
 
 int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err)

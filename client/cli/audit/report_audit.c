@@ -54,18 +54,20 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
     }
 }
 
+static int read_log(struct report *report)
+{
+    SR_TRY(audit_log_add_members(&report->log, report->remote, &report->log_err));
+    return audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
+                            classify_entry, report, &report->log_err);
+}
+
 void report_read_audit(struct report *report)
 {
     for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
         report->found[i].rows = json_array();
     }
     report->coverage.query = &report->query;
-    int status = audit_log_add_members(&report->log, report->remote, &report->log_err);
-    if (status == SR_OK) {
-        status = audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
-                                  classify_entry, report, &report->log_err);
-    }
-    report->log_err.status = status;
+    report->log_err.status = read_log(report);
 }
 
 bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result)

@@ -11,21 +11,27 @@
 
 #define VARIABLE "STRONGROOM_NEW_PASSWORD"
 
+static int prompt_twice(const struct command_context *ctx, char *password, struct sr_err *err)
+{
+    const char *given = getenv(VARIABLE);
+    SR_TRY(input_password(ctx->file, VARIABLE, "New password", password, err));
+    if (ctx->file == NULL && (given == NULL || *given == 0)) {
+        char *again = sr_secret_alloc(INPUT_PASSWORD_BYTES);
+        SR_AUTO_SECRET_FREE(again, INPUT_PASSWORD_BYTES);
+        SR_TRY(input_password(NULL, NULL, "Repeat the password", again, err));
+        if (strcmp(password, again) != 0) {
+            return sr_err_set(err, SR_INVALID, "the passwords do not match");
+        }
+    }
+    return SR_OK;
+}
+
 /* Returns secret memory of INPUT_PASSWORD_BYTES, or prints an error and returns NULL. */
 static char *read_new_password(const struct command_context *ctx)
 {
     struct sr_err err = {0};
     char *password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
-    const char *given = getenv(VARIABLE);
-    int status = input_password(ctx->file, VARIABLE, "New password", password, &err);
-    if (status == SR_OK && ctx->file == NULL && (given == NULL || *given == 0)) {
-        char *again = sr_secret_alloc(INPUT_PASSWORD_BYTES);
-        status = input_password(NULL, NULL, "Repeat the password", again, &err);
-        if (status == SR_OK && strcmp(password, again) != 0) {
-            status = sr_err_set(&err, SR_INVALID, "the passwords do not match");
-        }
-        sr_secret_free(again, INPUT_PASSWORD_BYTES);
-    }
+    int status = prompt_twice(ctx, password, &err);
     if (status == SR_OK) {
         return password;
     }

@@ -181,7 +181,8 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
         status = source_open_target(source, &source->targets[source->count], err);
         source->count += status == SR_OK;
     }
-    SR_TRY(status == SR_OK ? open_subjects(ctx, source, err) : status);
+    SR_TRY(status);
+    SR_TRY(open_subjects(ctx, source, err));
     if (source->count > 0) {
         struct sr_target *keys = source->subjects.target;
         struct sr_err ignored = {0};

@@ -250,26 +250,23 @@ static bool write_configuration(const struct plan *plan, const char *name, const
 }
 
 /* Copies only the default profile, so that the nodes do not receive other credentials. */
-static bool write_credentials(const struct plan *plan, struct sr_err *err)
+static int write_credentials(const struct plan *plan, struct sr_err *err)
 {
     struct {
         struct sr_credentials keys;
         char text[1024];
     } *secret = sr_secret_alloc(sizeof(*secret));
+    SR_AUTO_SECRET_FREE(secret, sizeof(*secret));
     struct sr_credentials_source source = {.file = plan->credentials};
-    int status = sr_credentials_load(&source, &secret->keys, err);
-    if (status == SR_OK && secret->keys.session_token[0] != 0) {
-        status = sr_err_set(err, SR_INVALID, "--credentials: a session token would expire");
+    SR_TRY(sr_credentials_load(&source, &secret->keys, err));
+    if (secret->keys.session_token[0] != 0) {
+        return sr_err_set(err, SR_INVALID, "--credentials: a session token would expire");
     }
-    if (status == SR_OK) {
-        const char *path = SR_PATH(plan->out, "backup.credentials");
-        snprintf(secret->text, sizeof(secret->text),
-                 "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
-                 secret->keys.access_key, secret->keys.secret_key);
-        status = sr_newfile_write(path, 0400, secret->text, strlen(secret->text), err);
-    }
-    sr_secret_free(secret, sizeof(*secret));
-    return status == SR_OK;
+    const char *path = SR_PATH(plan->out, "backup.credentials");
+    snprintf(secret->text, sizeof(secret->text),
+             "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
+             secret->keys.access_key, secret->keys.secret_key);
+    return sr_newfile_write(path, 0400, secret->text, strlen(secret->text), err);
 }
 
 static bool write_node(const struct plan *plan, const struct machine *node, const struct ca *ca,
@@ -340,7 +337,7 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
     struct ca ca = {"operator/ca.crt", "operator/ca.key"};
     const char *directory = SR_PATH(plan->out, "operator");
     bool ok = succeeded(mkdir(directory, 0700), plan->out, err) &&
-              (plan->credentials == NULL || write_credentials(plan, err)) &&
+              (plan->credentials == NULL || write_credentials(plan, err) == SR_OK) &&
               (plan->ca_key == NULL || import_ca(plan, &ca, err)) &&
               succeeded(chdir(plan->out), plan->out, err) &&
               succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&

@@ -243,20 +243,19 @@ static int sign_certificate(const struct sr_certificate_request *request,
                : crypto_failed(err, "signature");
 }
 
+SR_DEFINE_AUTO_PTR(EVP_PKEY_free, EVP_PKEY *);
+SR_DEFINE_AUTO_PTR(X509_free, X509 *);
+
 static int sign_and_write(const struct sr_certificate_request *request, const struct issuer *issuer,
                           const char *certificate_path, const char *key_path, struct sr_err *err)
 {
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *certificate = X509_new();
-    int status = key != NULL && certificate != NULL
-                     ? sign_certificate(request, issuer, certificate, key, err)
-                     : crypto_failed(err, "certificate");
-    if (status == SR_OK) {
-        status = write_both(certificate, key, certificate_path, key_path, err);
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = EVP_EC_gen("P-256");
+    SR_AUTO_PTR(X509_free) X509 *certificate = X509_new();
+    if (key == NULL || certificate == NULL) {
+        return crypto_failed(err, "certificate");
     }
-    X509_free(certificate);
-    EVP_PKEY_free(key);
-    return status;
+    SR_TRY(sign_certificate(request, issuer, certificate, key, err));
+    return write_both(certificate, key, certificate_path, key_path, err);
 }
 
 int sr_certificate_make(const struct sr_certificate_request *request, const char *certificate_path,
@@ -267,38 +266,30 @@ int sr_certificate_make(const struct sr_certificate_request *request, const char
         return sr_err_set(err, SR_EXISTS, "%s: already exists, and is not overwritten",
                           certificate_path);
     }
-    struct issuer issuer = {0};
-    int status = SR_OK;
+    SR_AUTO(issuer_close) struct issuer issuer = {0};
     if (request->kind != SR_CERTIFICATE_CA) {
-        status = issuer_open(request, &issuer, err);
+        SR_TRY(issuer_open(request, &issuer, err));
     }
-    if (status == SR_OK) {
-        status = sign_and_write(request, &issuer, certificate_path, key_path, err);
-    }
-    issuer_close(&issuer);
-    return status;
+    return sign_and_write(request, &issuer, certificate_path, key_path, err);
 }
 
 int sr_certificate_copy_ca(const struct sr_certificate_request *request, const char *path,
                            struct sr_err *err)
 {
-    struct issuer issuer = {0};
-    int status = issuer_open(request, &issuer, err);
-    if (status == SR_OK && X509_check_ca(issuer.certificate) == 0) {
-        status = sr_err_set(err, SR_INVALID, "%s: not a CA certificate", request->ca_certificate);
+    SR_AUTO(issuer_close) struct issuer issuer = {0};
+    SR_TRY(issuer_open(request, &issuer, err));
+    if (X509_check_ca(issuer.certificate) == 0) {
+        return sr_err_set(err, SR_INVALID, "%s: not a CA certificate", request->ca_certificate);
     }
-    if (status == SR_OK && (X509_cmp_current_time(X509_get0_notBefore(issuer.certificate)) >= 0 ||
-                            X509_cmp_current_time(X509_get0_notAfter(issuer.certificate)) <= 0)) {
-        status =
-            sr_err_set(err, SR_INVALID, "%s: expired, or not valid yet", request->ca_certificate);
+    if (X509_cmp_current_time(X509_get0_notBefore(issuer.certificate)) >= 0 ||
+        X509_cmp_current_time(X509_get0_notAfter(issuer.certificate)) <= 0) {
+        return sr_err_set(err, SR_INVALID, "%s: expired, or not valid yet",
+                          request->ca_certificate);
     }
-    if (status == SR_OK) {
-        BIO *pem = BIO_new(BIO_s_mem());
-        status = pem != NULL && PEM_write_bio_X509(pem, issuer.certificate) == 1
+    BIO *pem = BIO_new(BIO_s_mem());
+    int status = pem != NULL && PEM_write_bio_X509(pem, issuer.certificate) == 1
                      ? write_pem(pem, path, 0644, err)
                      : crypto_failed(err, "PEM");
-        BIO_free(pem);
-    }
-    issuer_close(&issuer);
+    BIO_free(pem);
     return status;
 }

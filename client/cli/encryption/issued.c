@@ -214,7 +214,7 @@ static void prepare(const struct issued *one, const char *ca_key, struct renewal
 int issued_check(const struct issued *one, const char *ca_key, struct sr_err *err)
 {
     struct renewal renewal;
-    struct issuer issuer = {0};
+    SR_AUTO(issuer_close) struct issuer issuer = {0};
     prepare(one, ca_key, &renewal);
     if (one->kind == SR_CERTIFICATE_CA || one->has_other_names) {
         return sr_err_set(err, SR_INVALID, "%s: %s", one->path,
@@ -225,14 +225,13 @@ int issued_check(const struct issued *one, const char *ca_key, struct sr_err *er
     if (access(renewal.request.ca_key, R_OK) != 0) {
         return sr_err_errno(err, SR_INVALID, errno, "the CA's key %s", renewal.request.ca_key);
     }
-    int status = issuer_open(&renewal.request, &issuer, err);
-    if (status == SR_OK && seconds_of(X509_get0_notAfter(issuer.certificate)) <=
-                               (int64_t)(sr_clock_wall_ms() / 1000)) {
-        status = sr_err_set(err, SR_INVALID, "%s has expired; see docs/operations/change-ca.md",
-                            renewal.ca_certificate);
+    SR_TRY(issuer_open(&renewal.request, &issuer, err));
+    if (seconds_of(X509_get0_notAfter(issuer.certificate)) <=
+        (int64_t)(sr_clock_wall_ms() / 1000)) {
+        return sr_err_set(err, SR_INVALID, "%s has expired; see docs/operations/change-ca.md",
+                          renewal.ca_certificate);
     }
-    issuer_close(&issuer);
-    return status;
+    return SR_OK;
 }
 
 static int keep_old(const char *path, struct sr_err *err)
@@ -263,12 +262,11 @@ int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct s
     snprintf(new_certificate, sizeof(new_certificate), "%s.new", one->path);
     (void)unlink(new_key); /* of an interrupted run */
     (void)unlink(new_certificate);
-    int status = sr_certificate_make(&renewal.request, new_certificate, new_key, err);
-    status = status == SR_OK ? keep_old(one->path, err) : status;
-    if (status == SR_OK && (rename(new_key, key) != 0 || rename(new_certificate, one->path) != 0)) {
-        status = sr_err_errno(err, SR_IO, errno, "replace %s", one->path);
+    SR_TRY(sr_certificate_make(&renewal.request, new_certificate, new_key, err));
+    SR_TRY(keep_old(one->path, err));
+    if (rename(new_key, key) != 0 || rename(new_certificate, one->path) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "replace %s", one->path);
     }
     one->expires_s = (int64_t)(sr_clock_wall_ms() / 1000) + (int64_t)days * 86400;
-    SR_TRY(status);
     return sr_file_sync_parent(one->path, err);
 }

@@ -47,12 +47,9 @@ static int generate_master_key(struct master_key *master_key, struct sr_err *err
 int keygen_master(const char *path, struct sr_err *err)
 {
     struct master_key *master_key = sr_secret_alloc(sizeof(*master_key));
-    int status = generate_master_key(master_key, err);
-    if (status == SR_OK) {
-        status = sr_newfile_write(path, 0400, master_key->text, sizeof(master_key->text), err);
-    }
-    sr_secret_free(master_key, sizeof(*master_key));
-    return status;
+    SR_AUTO_SECRET_FREE(master_key, sizeof(*master_key));
+    SR_TRY(generate_master_key(master_key, err));
+    return sr_newfile_write(path, 0400, master_key->text, sizeof(master_key->text), err);
 }
 
 static int write_master_key(struct command_context *ctx)
@@ -132,17 +129,11 @@ static int write_texts(const char *path, struct recovery_texts *texts, struct sr
 int keygen_recovery(const char *private_path, const char *public_path, struct sr_err *err)
 {
     struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
-    int status = make_texts(texts, err);
-    if (status == SR_OK) {
-        status = sr_newfile_write(private_path, 0400, texts->private_key,
-                                  strlen(texts->private_key), err);
-    }
-    if (status == SR_OK) {
-        status =
-            sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key), err);
-    }
-    sr_secret_free(texts, sizeof(*texts));
-    return status;
+    SR_AUTO_SECRET_FREE(texts, sizeof(*texts));
+    SR_TRY(make_texts(texts, err));
+    SR_TRY(
+        sr_newfile_write(private_path, 0400, texts->private_key, strlen(texts->private_key), err));
+    return sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key), err);
 }
 
 static int write_recovery(struct command_context *ctx)

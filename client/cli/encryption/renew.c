@@ -204,21 +204,26 @@ static int renew_selection(struct command_context *ctx, struct inventory *invent
     return write_script(inventory, &ctx->err);
 }
 
+static int list_or_renew(struct command_context *ctx, bool renews, struct inventory *inventory,
+                         const char **hint)
+{
+    SR_TRY(issued_find(inventory->dir, &inventory->items, &inventory->count, &ctx->err));
+    if (!renews) {
+        print_list(inventory);
+    } else {
+        *hint = "nothing was renewed; check the names and --ca-key";
+        SR_TRY(check_selection(ctx, inventory));
+        *hint = "fix the cause, and run the command again";
+        SR_TRY(renew_selection(ctx, inventory));
+    }
+    return SR_OK;
+}
+
 static int run_on_inventory(struct command_context *ctx, bool renews)
 {
     struct inventory inventory = {.dir = option_text(ctx, "--dir", "")};
     const char *hint = "specify the directory of `strongroom cluster init`, or of a CA";
-    int status = issued_find(inventory.dir, &inventory.items, &inventory.count, &ctx->err);
-    if (status == SR_OK && !renews) {
-        print_list(&inventory);
-    } else if (status == SR_OK) {
-        hint = "nothing was renewed; check the names and --ca-key";
-        status = check_selection(ctx, &inventory);
-        if (status == SR_OK) {
-            hint = "fix the cause, and run the command again";
-            status = renew_selection(ctx, &inventory);
-        }
-    }
+    int status = list_or_renew(ctx, renews, &inventory, &hint);
     sr_free(inventory.items);
     return status == SR_OK ? EXIT_DONE
                            : output_failure(ctx->command, EXIT_FAILED, hint, "%s", ctx->err.text);

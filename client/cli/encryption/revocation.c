@@ -103,31 +103,26 @@ static int write_list(const X509_CRL *list, const char *path, struct sr_err *err
     return chmod(path, 0644) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 
+SR_DEFINE_AUTO_PTR(X509_CRL_free, X509_CRL *);
+
 int sr_revocation_write(const struct sr_certificate_request *request, const char *path,
                         const char *revoked, int *ret_count, struct sr_err *err)
 {
-    struct issuer issuer = {0};
-    X509_CRL *list = X509_CRL_new();
+    SR_AUTO(issuer_close) struct issuer issuer = {0};
+    SR_AUTO_PTR(X509_CRL_free) X509_CRL *list = X509_CRL_new();
     long number = 0;
+    SR_AUTO(sr_fd_close)
     int lock = open(request->ca_key, O_RDONLY | O_CLOEXEC); /* serializes concurrent updates */
     (void)flock(lock, LOCK_EX);
-    int status = issuer_open(request, &issuer, err);
-    if (status == SR_OK) {
-        sr_check(X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer.certificate)) == 1);
-        status = copy_entries(list, &issuer, path, &number, err);
+    SR_TRY(issuer_open(request, &issuer, err));
+    sr_check(X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer.certificate)) == 1);
+    SR_TRY(copy_entries(list, &issuer, path, &number, err));
+    if (revoked != NULL) {
+        SR_TRY(add_entry(list, &issuer, revoked, err));
     }
-    status = status == SR_OK && revoked != NULL ? add_entry(list, &issuer, revoked, err) : status;
-    if (status == SR_OK) {
-        int count = sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list));
-        *ret_count = count < 0 ? 0 : count;
-        status = sign_list(list, &issuer, number + 1, request->days)
-                     ? write_list(list, path, err)
-                     : sr_err_set(err, SR_CRYPTO, "failed to sign the list");
-    }
-    X509_CRL_free(list);
-    issuer_close(&issuer);
-    if (lock >= 0) {
-        close(lock);
-    }
-    return status;
+    int count = sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list));
+    *ret_count = count < 0 ? 0 : count;
+    return sign_list(list, &issuer, number + 1, request->days)
+               ? write_list(list, path, err)
+               : sr_err_set(err, SR_CRYPTO, "failed to sign the list");
 }

@@ -51,6 +51,15 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     return SR_OK;
 }
 
+static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_json_tree *tree,
+                      struct sr_err *err)
+{
+    SR_TRY(sr_json_parse(line, tree, err));
+    return tree->size == line.size
+               ? process_record(pass, tree->root, err)
+               : sr_err_set(err, SR_INVALID, "unexpected data after the record");
+}
+
 static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
 {
     pass->lines++;
@@ -61,12 +70,7 @@ static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *
         return SR_OK;
     }
     struct sr_json_tree tree;
-    int status = sr_json_parse(line, &tree, err);
-    if (status == SR_OK) {
-        status = tree.size == line.size
-                     ? process_record(pass, tree.root, err)
-                     : sr_err_set(err, SR_INVALID, "unexpected data after the record");
-    }
+    int status = parse_line(pass, line, &tree, err);
     json_decref(tree.root);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "line %" PRId64, pass->lines);
 }

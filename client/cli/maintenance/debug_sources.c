@@ -30,9 +30,10 @@ int debug_capture(int (*work)(void *arg), void *arg, unsigned seconds, struct sr
         alarm(seconds);
         _exit(dup2(ends[1], STDOUT_FILENO) < 0 ? errno : work(arg));
     }
-    int status = child < 0 ? sr_err_errno(err, SR_IO, errno, "fork") : SR_OK;
+    int fork_errno = errno;
     close(ends[1]);
-    status = status == SR_OK ? sr_file_read_fd(ends[0], DEBUG_BYTES_MAX, out, err) : status;
+    int status = child < 0 ? sr_err_errno(err, SR_IO, fork_errno, "fork")
+                           : sr_file_read_fd(ends[0], DEBUG_BYTES_MAX, out, err);
     close(ends[0]);
     int end = 0;
     if (child > 0 && waitpid(child, &end, 0) == child && end != 0 && status == SR_OK) {
@@ -97,12 +98,11 @@ int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *e
         sr_buf_append_u8(out, '\n');
     }
     sr_buf_wipe(&all);
-    if (status == SR_OK && out->size == 0) {
-        status = sr_err_set(err, SR_NOT_FOUND, "no log lines of a node found");
-    }
-    return status == SR_OK
+    const char *source = path != NULL ? path : "the journal (or use --log FILE)";
+    SR_TRY_PREFIX(status, err, "%s", source);
+    return out->size > 0
                ? SR_OK
-               : sr_err_prefix(err, "%s", path != NULL ? path : "the journal (or use --log FILE)");
+               : sr_err_set(err, SR_NOT_FOUND, "%s: no log lines of a node found", source);
 }
 
 /* ---- The admin port ---- */

@@ -50,14 +50,11 @@ int dev_proxy_open(struct dev_proxy *proxy, struct dev_node *node, int port, str
                                           .endpoints = &endpoint,
                                           .endpoint_count = 1,
                                           .connections_max = PROXY_CONNECTIONS_DEFAULT};
-    struct proxy_server *server = NULL;
-    int status = proxy_server_new(&options, &server, err);
-    status = status == SR_OK ? listen_on(&proxy->listener, port, err) : status;
-    if (status == SR_OK) {
-        status = start(proxy, server, err);
-        close(proxy->listener.fd);
-    }
-    proxy_server_free(server);
+    SR_AUTO_PTR(proxy_server_free) struct proxy_server *server = NULL;
+    SR_TRY(proxy_server_new(&options, &server, err));
+    SR_TRY(listen_on(&proxy->listener, port, err));
+    int status = start(proxy, server, err);
+    close(proxy->listener.fd);
     return status;
 }
 

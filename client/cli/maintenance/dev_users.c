@@ -84,16 +84,20 @@ static int create_user(struct strongroom *client, struct dev_user user, struct s
     return grant_prefix(client, user.name, user.prefix, err);
 }
 
+SR_DEFINE_AUTO_PTR(strongroom_close, struct strongroom *);
+
 int dev_users_create(const struct dev_users *users, const struct dev_node *node, struct sr_err *err)
 {
-    struct strongroom *client = users->count == 0 ? NULL : dev_node_connect(node);
-    int status = users->count == 0 || client != NULL
-                     ? SR_OK
-                     : sr_err_set(err, SR_NETWORK, "failed to open a client");
-    for (size_t i = 0; status == SR_OK && i < users->count; i++) {
-        status = dev_node_certify(node, users->items[i].name, err);
-        status = status == SR_OK ? create_user(client, users->items[i], err) : status;
+    if (users->count == 0) {
+        return SR_OK;
     }
-    strongroom_close(client);
-    return status;
+    SR_AUTO_PTR(strongroom_close) struct strongroom *client = dev_node_connect(node);
+    if (client == NULL) {
+        return sr_err_set(err, SR_NETWORK, "failed to open a client");
+    }
+    for (size_t i = 0; i < users->count; i++) {
+        SR_TRY(dev_node_certify(node, users->items[i].name, err));
+        SR_TRY(create_user(client, users->items[i], err));
+    }
+    return SR_OK;
 }

@@ -22,29 +22,34 @@
 #include "node/datadir/recovery_source.h"
 #include "storage/snapshot/snapshot.h"
 
+static int read_node(const struct sr_config *config, struct sr_recovery_source *node,
+                     struct sr_err *err)
+{
+    uint64_t bytes = 0;
+    SR_TRY(sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config), node,
+                                            err));
+    output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
+                  node->log_state.first_index, node->log_state.last_index, node->last_term);
+    output_result(NULL, "state    entry %" PRIu64 ", revision %" PRId64 "\n", node->stored_index,
+                  sr_store_revision(node->store));
+    progress_show("reading all records");
+    if (node->stored_index != 0) {
+        SR_TRY(sr_snapshot_scrub(node->store, &bytes, err));
+    }
+    output_result(json_pack("{ss sI sI sI}", "type", "checked", "last_index",
+                            (json_int_t)node->log_state.last_index, "revision",
+                            (json_int_t)sr_store_revision(node->store), "bytes", (json_int_t)bytes),
+                  "records  %s read, all authentic\n",
+                  text_size(bytes, (char[TEXT_SIZE_CHARS]){0}));
+    return SR_OK;
+}
+
 static int check_node(const struct sr_config *config, struct sr_err *err)
 {
     static struct sr_recovery_source node; /* too large for the stack */
-    uint64_t bytes = 0;
     sr_destination_become_owner(config->data_dir, config->master_key_file);
     progress_show("checking the log and the database");
-    int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config),
-                                                  &node, err);
-    if (status == SR_OK) {
-        output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
-                      node.log_state.first_index, node.log_state.last_index, node.last_term);
-        output_result(NULL, "state    entry %" PRIu64 ", revision %" PRId64 "\n", node.stored_index,
-                      sr_store_revision(node.store));
-        progress_show("reading all records");
-        status = node.stored_index == 0 ? SR_OK : sr_snapshot_scrub(node.store, &bytes, err);
-    }
-    if (status == SR_OK) {
-        output_result(
-            json_pack("{ss sI sI sI}", "type", "checked", "last_index",
-                      (json_int_t)node.log_state.last_index, "revision",
-                      (json_int_t)sr_store_revision(node.store), "bytes", (json_int_t)bytes),
-            "records  %s read, all authentic\n", text_size(bytes, (char[TEXT_SIZE_CHARS]){0}));
-    }
+    int status = read_node(config, &node, err);
     bool was_opened = node.keyring != NULL;
     sr_recovery_source_close(&node);
     /* If only root can read the master key, root has opened the data and may have created files. */

@@ -69,23 +69,25 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
 
 static int print_writes(struct lost *lost)
 {
+    SR_AUTO_PTR(sr_event_iter_close)
     struct sr_event_iter *iter =
         sr_event_iter_open(lost->view, (struct sr_event_position){lost->after + 1, 0}, NULL);
-    struct sr_buf packed = {0};
-    int status = SR_OK;
-    while (status == SR_OK && !ferror(lost->out)) {
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    while (!ferror(lost->out)) {
         struct sr_watch_event event;
         size_t work = SIZE_MAX;
         sr_buf_clear(&packed);
-        status = sr_event_iter_next(iter, &work, &event, &lost->err);
-        status = status == SR_OK ? sr_event_iter_pack(iter, &packed, true, &lost->err) : status;
-        if (status == SR_OK && packed.size > 0) { /* an invalid value is skipped */
+        int status = sr_event_iter_next(iter, &work, &event, &lost->err);
+        if (status == SR_NOT_FOUND) {
+            return SR_OK;
+        }
+        SR_TRY(status);
+        SR_TRY(sr_event_iter_pack(iter, &packed, true, &lost->err));
+        if (packed.size > 0) { /* an invalid value is skipped */
             print_event(lost, &event, &packed);
         }
     }
-    sr_buf_wipe(&packed);
-    sr_event_iter_close(iter);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return SR_OK;
 }
 
 /* The source's last entries were not known to be committed, so this node may have others in their
@@ -136,24 +138,21 @@ static void print_audit_entry(void *arg, const struct sr_audit_entry *entry)
 
 static int print_audit_entries(struct lost *lost)
 {
+    SR_AUTO(sr_audit_cursor_close)
     struct sr_audit_cursor cursor = sr_audit_cursor_of(lost->view, NULL);
     uint64_t after = lost->audit_after;
-    int status = SR_OK;
     if (after < cursor.span.base.number) {
         output_warning("audit entries up to %" PRIu64 " are no longer on this node",
                        cursor.span.base.number);
     } else {
-        status = sr_audit_seek(&cursor, after, &lost->err);
+        SR_TRY(sr_audit_seek(&cursor, after, &lost->err));
     }
-    while (status == SR_OK && cursor.at.number < cursor.span.head.number && !ferror(lost->out)) {
+    while (cursor.at.number < cursor.span.head.number && !ferror(lost->out)) {
         struct sr_audit_block block;
-        status = sr_audit_next(&cursor, &block, &lost->err);
-        if (status == SR_OK) {
-            status = sr_audit_block_each(&block, print_audit_entry, lost, &lost->err);
-        }
+        SR_TRY(sr_audit_next(&cursor, &block, &lost->err));
+        SR_TRY(sr_audit_block_each(&block, print_audit_entry, lost, &lost->err));
     }
-    sr_audit_cursor_close(&cursor);
-    return status;
+    return SR_OK;
 }
 
 /* ---- The command ---- */
@@ -222,7 +221,8 @@ static int open_directory(struct lost *lost, const char *path)
     (void)snprintf(dir->path, sizeof(dir->path), "%s", path);
     dir->cluster_id = source->cluster_id;
     dir->member_id = source->member_id;
-    SR_TRY(status == SR_OK ? sr_datadir_read_lineage(dir, &lost->err) : status);
+    SR_TRY(status);
+    SR_TRY(sr_datadir_read_lineage(dir, &lost->err));
     if (sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) == NULL) {
         SR_TRY(fetch_successor(lost));
     }

@@ -157,6 +157,12 @@ static int make_cluster(struct recover *recover)
     return SR_OK;
 }
 
+static int recover_from_sources(struct recover *recover)
+{
+    SR_TRY(open_sources(recover));
+    return make_cluster(recover);
+}
+
 static int recover_cluster(struct recover *recover)
 {
     const struct sr_config *config = recover->config;
@@ -167,10 +173,7 @@ static int recover_cluster(struct recover *recover)
         return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->destination.work);
     }
     progress_show("copying and checking the data directories");
-    int status = open_sources(recover);
-    if (status == SR_OK) {
-        status = make_cluster(recover);
-    }
+    int status = recover_from_sources(recover);
     for (size_t i = 0; i < recover->opened; i++) {
         sr_recovery_source_close(&recover->sources[i]);
     }

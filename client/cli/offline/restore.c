@@ -145,16 +145,17 @@ static int make_plan(struct restore *restore)
     int status = sr_plan_create_parallel(targets_of(restore), &restore->plan_options, &plan, err);
     restore->plan = plan;
     restore_print_plan(plan);
-    if (status == SR_OK && restore->source.key != NULL) {
-        status = sr_plan_check_key(plan, &restore->source.key->public_half, err);
-    }
     if (status == SR_INVALID && plan->cluster_count > 1) {
         sr_err_prefix(err, "--cluster ID is required");
     }
     if (status == SR_CORRUPT) {
         suggest_salvage(restore);
     }
-    SR_TRY(status == SR_OK ? check_subject_keys(restore) : status);
+    SR_TRY(status);
+    if (restore->source.key != NULL) {
+        SR_TRY(sr_plan_check_key(plan, &restore->source.key->public_half, err));
+    }
+    SR_TRY(check_subject_keys(restore));
     return fetch_newest_users(restore);
 }
 
@@ -349,6 +350,15 @@ static void warn_of_live_owner(const struct restore *restore)
     }
 }
 
+static int replan(struct restore *restore)
+{
+    restore->needs_replan = false;
+    sr_plan_free(restore->plan);
+    restore->plan = NULL;
+    SR_TRY(make_plan(restore));
+    return execute_plan(restore);
+}
+
 static int restore_cluster(struct command_context *ctx, struct restore *restore)
 {
     int status = source_open(ctx, &restore->source,
@@ -366,11 +376,7 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     SR_TRY(lock_work_dir(restore));
     status = execute_plan(restore);
     while (restore->needs_replan) {
-        restore->needs_replan = false;
-        sr_plan_free(restore->plan);
-        restore->plan = NULL;
-        status = make_plan(restore);
-        status = status == SR_OK ? execute_plan(restore) : status;
+        status = replan(restore);
     }
     if (status != SR_OK && restore->lock_fd >= 0) {
         unlock_work_dir(restore);

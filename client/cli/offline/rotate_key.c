@@ -118,21 +118,15 @@ static int find_wrapping_key(struct rotation *rotation, size_t *ret_position)
     const char *dir = rotation->config->data_dir;
     uint64_t cluster_id = 0;
     uint64_t member_id = 0;
-    struct sr_keyring *keyring = NULL;
+    SR_AUTO_PTR(sr_keyring_close) struct sr_keyring *keyring = NULL;
     struct sr_keyring_metadata metadata;
     const char *path = SR_PATH(dir, SR_FILE_KEYRING);
-    int status = sr_datadir_identity(dir, &cluster_id, &member_id, &rotation->err);
-    if (status == SR_OK) {
-        status = sr_keyring_unlock(path, rotation->keys, cluster_id, member_id, &keyring,
-                                   &rotation->err);
-    }
-    if (status == SR_OK) {
-        sr_keyring_metadata(keyring, &metadata);
-        rotation->wrapping = metadata.master_key;
-        status = sr_keyring_find_master_key(keyring, rotation->keys, ret_position, &rotation->err);
-    }
-    sr_keyring_close(keyring);
-    return status;
+    SR_TRY(sr_datadir_identity(dir, &cluster_id, &member_id, &rotation->err));
+    SR_TRY(
+        sr_keyring_unlock(path, rotation->keys, cluster_id, member_id, &keyring, &rotation->err));
+    sr_keyring_metadata(keyring, &metadata);
+    rotation->wrapping = metadata.master_key;
+    return sr_keyring_find_master_key(keyring, rotation->keys, ret_position, &rotation->err);
 }
 
 static int request_rewrap(struct rotation *rotation)
@@ -166,17 +160,15 @@ static int add_new_key(struct rotation *rotation)
 static int drop_old_keys(struct rotation *rotation)
 {
     size_t position = 0;
-    int status = find_wrapping_key(rotation, &position);
-    if (status == SR_OK && position != 0) {
+    SR_TRY(find_wrapping_key(rotation, &position));
+    if (position != 0) {
         return sr_err_set(&rotation->err, SR_REJECTED,
                           "%s does not see the new key. If only root can read %s, the node has "
                           "systemd's copy from its start: restart it",
                           rotation->config->name, rotation->path);
     }
-    status =
-        status == SR_OK ? sr_file_sync_dir(rotation->config->data_dir, &rotation->err) : status;
+    SR_TRY(sr_file_sync_dir(rotation->config->data_dir, &rotation->err));
     rotation->keys->count = 1;
-    SR_TRY(status);
     return store_keys(rotation);
 }
 

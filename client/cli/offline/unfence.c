@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
 #include "node/backup/owner_lookup.h"
@@ -83,10 +84,9 @@ static int dismiss(const struct sr_config *config, const struct sr_owner_lookup 
     file.successor = NULL;
     (void)snprintf(detail, sizeof(detail), "from cluster %016" PRIx64 " by uid %u %s: %s",
                    successor_id, (unsigned)getuid(), sr_audit_spool_now(now), reason);
-    if (status == SR_OK) {
-        SR_TRY(sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err));
-    }
-    SR_TRY(status == SR_OK ? sr_lineage_file_write(config->data_dir, &file, err) : status);
+    SR_TRY(status);
+    SR_TRY(sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err));
+    SR_TRY(sr_lineage_file_write(config->data_dir, &file, err));
     return sr_destination_restore_owner(config->data_dir, config->master_key_file, err);
 }
 
@@ -97,6 +97,26 @@ static bool is_valid_reason(const char *reason)
         size++;
     }
     return reason[size] == 0 && size > 0 && size <= 200;
+}
+
+static int remove_fence(struct command_context *ctx, const char *reason,
+                        const struct sr_config *config, bool *was_fenced)
+{
+    SR_AUTO_PTR(sr_lineage_file_free) Strongroom__V1__LineageFile *file = NULL;
+    SR_AUTO(sr_fd_close) int lock_fd = -1;
+    SR_TRY(sr_datadir_lock(config->data_dir, &lock_fd, &ctx->err));
+    SR_TRY(sr_lineage_file_read(config->data_dir, &file, &ctx->err));
+    Strongroom__V1__LineageFile fenced = *file;
+    struct sr_owner_lookup lookup;
+    (void)signal(SIGPIPE, SIG_IGN);
+    sr_owner_lookup(config->backup, LOOKUP_MS, &lookup);
+    if (fence_of(file) == NULL) {
+        fenced.successor = pending_successor(&lookup, *file);
+    }
+    *was_fenced = fence_of(&fenced) != NULL;
+    int status = *was_fenced ? dismiss(config, &lookup, fenced, reason, &ctx->err) : SR_OK;
+    sr_owner_lookup_close(&lookup);
+    return status;
 }
 
 static int unfence(struct command_context *ctx)
@@ -110,28 +130,9 @@ static int unfence(struct command_context *ctx)
         return command_usage(ctx, "set cluster.initial_policy to a copy of the cluster's policy, "
                                   "so that the owners of its backup targets can be checked");
     }
-    Strongroom__V1__LineageFile *file = NULL;
-    int lock_fd = -1;
-    sr_destination_become_owner(config->data_dir, config->master_key_file);
-    int status = sr_datadir_lock(config->data_dir, &lock_fd, &ctx->err);
-    status = status == SR_OK ? sr_lineage_file_read(config->data_dir, &file, &ctx->err) : status;
     bool was_fenced = false;
-    if (status == SR_OK) {
-        Strongroom__V1__LineageFile fenced = *file;
-        struct sr_owner_lookup lookup;
-        (void)signal(SIGPIPE, SIG_IGN);
-        sr_owner_lookup(config->backup, LOOKUP_MS, &lookup);
-        if (fence_of(file) == NULL) {
-            fenced.successor = pending_successor(&lookup, *file);
-        }
-        was_fenced = fence_of(&fenced) != NULL;
-        status = was_fenced ? dismiss(config, &lookup, fenced, reason, &ctx->err) : SR_OK;
-        sr_owner_lookup_close(&lookup);
-    }
-    sr_lineage_file_free(file);
-    if (lock_fd >= 0) {
-        close(lock_fd);
-    }
+    sr_destination_become_owner(config->data_dir, config->master_key_file);
+    int status = remove_fence(ctx, reason, config, &was_fenced);
     if (status != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md", "%s",
                               ctx->err.text);

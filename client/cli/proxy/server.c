@@ -224,26 +224,19 @@ int proxy_server_new(const struct proxy_options *options, struct proxy_server **
                      struct sr_err *err)
 {
     sr_check(options->endpoint_count >= 1 && options->endpoint_count <= PROXY_ENDPOINTS_MAX);
-    struct proxy_server *server = sr_zalloc(sizeof(*server));
+    SR_AUTO_PTR(proxy_server_free) struct proxy_server *server = sr_zalloc(sizeof(*server));
     struct sr_tls_bundle *bundle = NULL;
     server->endpoint_count = options->endpoint_count;
     server->connections_max = options->connections_max;
     server->connections = sr_zalloc(options->connections_max * sizeof(*server->connections));
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < options->endpoint_count; i++) {
-        status = parse_endpoint(options->endpoints[i], &server->endpoints[i], err);
+    for (size_t i = 0; i < options->endpoint_count; i++) {
+        SR_TRY(parse_endpoint(options->endpoints[i], &server->endpoints[i], err));
     }
-    status = status == SR_OK ? sr_tls_bundle_load(&options->files, &bundle, err) : status;
-    if (status == SR_OK) {
-        server->port = sr_tls_port_new(bundle);
-        status = sr_tls_client_new(&(struct sr_tls_files){.port = server->port}, NULL, &server->tls,
-                                   err);
-    }
-    if (status != SR_OK) {
-        proxy_server_free(server);
-        return status;
-    }
-    *ret = server;
+    SR_TRY(sr_tls_bundle_load(&options->files, &bundle, err));
+    server->port = sr_tls_port_new(bundle);
+    SR_TRY(
+        sr_tls_client_new(&(struct sr_tls_files){.port = server->port}, NULL, &server->tls, err));
+    *ret = SR_TAKE(server);
     return SR_OK;
 }
 

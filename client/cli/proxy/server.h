@@ -27,5 +27,6 @@ int proxy_server_new(const struct proxy_options *options, struct proxy_server **
  * must be single-threaded. Both signals stay blocked, and SIGPIPE stays ignored. */
 void proxy_server_run(struct proxy_server *server, int fd);
 void proxy_server_free(struct proxy_server *server); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(proxy_server_free, struct proxy_server *);
 
 #endif

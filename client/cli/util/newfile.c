@@ -21,6 +21,19 @@ static int write_and_sync(int fd, const char *path, const void *data, size_t siz
     return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, failed, "%s", path);
 }
 
+static int write_and_close(const char *path, mode_t mode, const void *data, size_t size, int fd,
+                           struct sr_err *err)
+{
+    /* fchmod sets exactly this mode, regardless of the umask. */
+    int status = fchmod(fd, mode) == 0 ? write_and_sync(fd, path, data, size, err)
+                                       : sr_err_errno(err, SR_IO, errno, "%s", path);
+    if (close(fd) != 0 && status == SR_OK) {
+        return sr_err_errno(err, SR_IO, errno, "%s", path);
+    }
+    SR_TRY(status);
+    return sr_file_sync_parent(path, err);
+}
+
 int sr_newfile_write(const char *path, mode_t mode, const void *data, size_t size,
                      struct sr_err *err)
 {
@@ -31,15 +44,7 @@ int sr_newfile_write(const char *path, mode_t mode, const void *data, size_t siz
     if (fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
-    /* fchmod sets exactly this mode, regardless of the umask. */
-    int status = fchmod(fd, mode) == 0 ? write_and_sync(fd, path, data, size, err)
-                                       : sr_err_errno(err, SR_IO, errno, "%s", path);
-    if (close(fd) != 0 && status == SR_OK) {
-        status = sr_err_errno(err, SR_IO, errno, "%s", path);
-    }
-    if (status == SR_OK) {
-        status = sr_file_sync_parent(path, err);
-    }
+    int status = write_and_close(path, mode, data, size, fd, err);
     if (status != SR_OK) {
         unlink(path);
     }

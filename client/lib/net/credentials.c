@@ -188,13 +188,9 @@ int credentials_update(struct credentials *credentials, struct pem_files *files,
 
 int credentials_open(struct credentials *credentials, struct sr_err *err)
 {
-    struct pem_files files = {0};
-    int status = pem_files_read(&credentials->paths, &files, err);
-    if (status == SR_OK) {
-        status = credentials_update(credentials, &files, err);
-    }
-    pem_files_close(&files);
-    return status;
+    SR_AUTO(pem_files_close) struct pem_files files = {0};
+    SR_TRY(pem_files_read(&credentials->paths, &files, err));
+    return credentials_update(credentials, &files, err);
 }
 
 void credentials_close(struct credentials *credentials)

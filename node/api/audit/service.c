@@ -63,26 +63,29 @@ static void handle_audit_status(struct sr_api *api, struct sr_call *call, Protob
     sr_buf_close(&checkpoint);
 }
 
+static int read_blocks(struct sr_call *call, struct sr_store *store, uint64_t after,
+                       struct sr_buf *blocks, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
+    SR_TRY(sr_store_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, blocks, err), err));
+    if (!sr_call_reserve(call, blocks->size)) {
+        return sr_err_set(err, SR_LIMIT, "too many responses are waiting to be sent");
+    }
+    return SR_OK;
+}
+
 static void handle_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditReadResponse response = STRONGROOM__V1__AUDIT_READ_RESPONSE__INIT;
     uint64_t after = ((const Strongroom__V1__AuditReadRequest *)message)->after;
     struct sr_store *store = api->env->store;
-    struct sr_view *view = NULL;
     struct sr_buf blocks = {0};
     struct sr_err err = {0};
     if (((const Strongroom__V1__AuditReadRequest *)message)->follows && call->is_recorded) {
         api_audit_add_follower(api, call, after);
     }
-    int status = sr_view_open(store, &view, &err);
-    if (status == SR_OK) {
-        status =
-            sr_store_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
-    }
-    sr_view_close(view);
-    if (status == SR_OK && !sr_call_reserve(call, blocks.size)) {
-        status = sr_err_set(&err, SR_LIMIT, "too many responses are waiting to be sent");
-    }
+    int status = read_blocks(call, store, after, &blocks, &err);
     response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
     reply_or_fail(api, call, status, &err, &response.base);
     sr_buf_wipe(&blocks);

@@ -73,18 +73,17 @@ static int match_event(struct api_watches *watches, struct sr_event_iter *iter,
     }
     struct watch_event *packed = &watches->events[watches->event_count++];
     struct sr_buf *buf = &watches->packed;
-    int status = SR_OK;
-    packed->plain = buf->size;
+    *packed = (struct watch_event){.plain = buf->size};
     if (search.wants_plain) {
-        status = sr_event_iter_pack(iter, buf, false, err);
+        SR_TRY(sr_event_iter_pack(iter, buf, false, err));
     }
     packed->plain_size = buf->size - packed->plain;
     packed->previous = buf->size;
-    if (status == SR_OK && search.wants_previous) {
-        status = sr_event_iter_pack(iter, buf, true, err);
+    if (search.wants_previous) {
+        SR_TRY(sr_event_iter_pack(iter, buf, true, err));
     }
     packed->previous_size = buf->size - packed->previous;
-    return status;
+    return SR_OK;
 }
 
 /* ---- Delivering a revision ---- */

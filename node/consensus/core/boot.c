@@ -40,15 +40,12 @@ static int bootstrap(struct sr_core *core, const struct sr_core_options *options
     struct raft_buffer encoded;
     configuration_of(options, &conf);
     sr_check(raft_configuration_encode(&conf, &encoded) == 0);
-    struct sr_raftlog_entry entry = {
-        .term = 1, .type = RAFT_CHANGE, .data = {.data = encoded.base, .size = encoded.len}};
-    int status = core->env.set_vote(core->env.arg, 1, 0, err);
-    if (status == SR_OK) {
-        status = core->env.log_append_now(core->env.arg, &entry, err);
-    }
-    sr_free(encoded.base);
     raft_configuration_close(&conf);
-    SR_TRY(status);
+    SR_AUTO_PTR(sr_free) void *data = encoded.base;
+    struct sr_raftlog_entry entry = {
+        .term = 1, .type = RAFT_CHANGE, .data = {.data = data, .size = encoded.len}};
+    SR_TRY(core->env.set_vote(core->env.arg, 1, 0, err));
+    SR_TRY(core->env.log_append_now(core->env.arg, &entry, err));
     *state = (struct sr_raftlog_state){.term = 1, .first_index = 1, .last_index = 1};
     return SR_OK;
 }
@@ -95,21 +92,16 @@ static int read_entries(struct sr_core *core, const struct sr_raftlog_state *sta
 {
     struct sr_core_boot *boot = &core->boot;
     size_t count = state->last_index + 1 - boot->start_index;
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     uint64_t term_before = 0;
-    int status = SR_OK;
     boot->entries = count == 0 ? NULL : sr_calloc(count, sizeof(*boot->entries));
     while (boot->count < count) {
         uint64_t index = boot->start_index + boot->count;
         struct sr_raftlog_entry entry;
-        status = core->env.log_read(core->env.arg, index, &scratch, &entry, err);
-        if (status == SR_OK) {
-            status = check_entry(&entry, term_before, state->term, err);
-        }
-        if (status != SR_OK) {
-            sr_err_prefix(err, "Raft log entry %" PRIu64, index);
-            break;
-        }
+        SR_TRY_PREFIX(core->env.log_read(core->env.arg, index, &scratch, &entry, err), err,
+                      "Raft log entry %" PRIu64, index);
+        SR_TRY_PREFIX(check_entry(&entry, term_before, state->term, err), err,
+                      "Raft log entry %" PRIu64, index);
         /* Allocate each entry separately. With a shared batch, libraft would search its entire log
          * whenever it frees one of them. */
         boot->entries[boot->count++] = (struct raft_entry){
@@ -123,8 +115,7 @@ static int read_entries(struct sr_core *core, const struct sr_raftlog_state *sta
         sr_term_runs_add(&core->term_runs, (struct sr_term_run){entry.term, run, index});
         term_before = entry.term;
     }
-    sr_buf_close(&scratch);
-    return status;
+    return SR_OK;
 }
 
 static int make_snapshot(struct sr_core *core, const struct sr_core_metadata *metadata,

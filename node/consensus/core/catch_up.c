@@ -207,7 +207,8 @@ void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task)
     bool awaited = peer != NULL && peer->catch_up.state == SR_CATCH_UP_FETCHING &&
                    peer->catch_up.ticket == task->ticket;
     if (!awaited || !sr_core_is_leader(core) || core->failed) {
-        goto out;
+        sr_core_task_free(task);
+        return;
     }
     if (task->status == SR_NOT_FOUND && task->index > core->persisted) {
         sr_core_catch_up_stop(peer); /* it has every persisted entry */
@@ -225,6 +226,5 @@ void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task)
     } else {
         send_batch(core, peer, task);
     }
-out:
     sr_core_task_free(task);
 }

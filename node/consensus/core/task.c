@@ -31,25 +31,19 @@ static int fetch_one(struct sr_core_task *task, struct sr_raftlog *log, uint64_t
  * or the one before it, is missing. */
 static int fetch_entries(struct sr_core_task *task, struct sr_raftlog *log)
 {
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     struct sr_raftlog_entry before;
-    int status = SR_OK;
     task->entries = sr_calloc(SR_INFLIGHT_ENTRIES_MAX, sizeof(*task->entries));
     if (task->index > 1) {
-        status = sr_raftlog_read(log, task->index - 1, &scratch, &before, &task->err);
-        if (status == SR_OK) {
-            task->prev_term = before.term;
-            task->prev_run = sr_batch_run(before.data.data, before.data.size);
-        }
+        SR_TRY(sr_raftlog_read(log, task->index - 1, &scratch, &before, &task->err));
+        task->prev_term = before.term;
+        task->prev_run = sr_batch_run(before.data.data, before.data.size);
     }
-    if (status == SR_OK) {
-        status = fetch_one(task, log, task->index, &scratch);
-    }
+    int status = fetch_one(task, log, task->index, &scratch);
     while (status == SR_OK && task->count < SR_INFLIGHT_ENTRIES_MAX &&
            task->data.size < task->bytes_max) {
         status = fetch_one(task, log, task->index + task->count, &scratch);
     }
-    sr_buf_close(&scratch);
     return status == SR_NOT_FOUND && task->count > 0 ? SR_OK : status;
 }
 

@@ -116,8 +116,10 @@ static int read_batch(struct sweep *sweep, struct sr_err *err)
     struct sr_work work = {.left = BATCH_EVENTS};
     struct sr_view *view = NULL;
     struct sr_events events;
-    SR_TRY(stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
-                                                     : sr_view_open(sweep->store, &view, err));
+    if (stopping != NULL && atomic_load(stopping)) {
+        return sr_err_set(err, SR_CLOSED, "canceled");
+    }
+    SR_TRY(sr_view_open(sweep->store, &view, err));
     sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
     int status = visit_versions(sweep, &events, &work, err);
     sweep->revision = events.revision;

@@ -278,7 +278,7 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entr
         int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_REQUEST, txn,
                                        store->lmdb.request, key, value);
         if (code != 0) {
-            SR_TRY(sr_lmdb_failed(code, "write deduplication entry", err));
+            return sr_lmdb_failed(code, "write deduplication entry", err);
         }
     }
     SR_TRY(write_clock(store, txn, clock, err));

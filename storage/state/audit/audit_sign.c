@@ -52,47 +52,49 @@ static int add_links(struct builder *builder, struct sr_view *view, struct sr_er
 static int sign_checkpoint(struct sr_store *store, struct builder *builder, struct sr_buf *out,
                            struct sr_err *err)
 {
-    struct sr_backup_secret *secret = NULL;
-    int status = sr_store_backup_secret(store, &secret, err);
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    SR_TRY(sr_store_backup_secret(store, &secret, err));
     SR_SHARED const Strongroom__BackupCatalog *record = sr_store_catalog(store);
     builder->checkpoint.retired_keys = builder->previous_list;
-    for (size_t i = 0; status == SR_OK && i < record->n_retired_keys &&
-                       memcmp(record->retired_keys[i]->public_key.data, secret->public_key,
-                              SR_SIGNING_BYTES) != 0;
+    for (size_t i = 0;
+         i < record->n_retired_keys && memcmp(record->retired_keys[i]->public_key.data,
+                                              secret->public_key, SR_SIGNING_BYTES) != 0;
          i++) {
         strongroom__retired_key__init(&builder->previous[i]);
         builder->previous[i].public_key = record->retired_keys[i]->public_key;
         builder->previous[i].signature = record->retired_keys[i]->signature;
         builder->previous_list[builder->checkpoint.n_retired_keys++] = &builder->previous[i];
     }
-    status = status == SR_OK
-                 ? sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err)
-                 : status;
-    sr_backup_secret_free(secret);
-    return status;
+    return sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err);
 }
 
-int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
-                             struct sr_err *err)
+static int build_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
+                            struct sr_err *err)
 {
     struct builder builder = {.checkpoint = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
     SR_SHARED const Strongroom__V1__AuditState *record = sr_store_audit(store);
-    struct sr_view *view = NULL;
-    int status = sr_view_open(store, &view, err);
-    if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
-        status = sr_err_set(err, SR_NOT_FOUND, "the audit state changed concurrently");
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
+    if (record->epoch != sr_store_audit_epoch(store)) {
+        return sr_err_set(err, SR_NOT_FOUND, "the audit state changed concurrently");
     }
-    status = status == SR_OK ? add_links(&builder, view, err) : status;
-    sr_view_close(view);
-    if (status == SR_OK && builder.checkpoint.n_links > 0) {
+    SR_TRY(add_links(&builder, view, err));
+    if (builder.checkpoint.n_links > 0) {
         builder.checkpoint.cluster_id = store->options.cluster_id;
         builder.checkpoint.member_id = store->options.member_id;
         builder.checkpoint.time_ms = now_ms;
         builder.checkpoint.policy = record->policy;
         builder.checkpoint.prune_record = record->prune_record;
         builder.checkpoint.expiry_record = record->expiry_record;
-        status = sign_checkpoint(store, &builder, out, err);
+        SR_TRY(sign_checkpoint(store, &builder, out, err));
     }
+    return SR_OK;
+}
+
+int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
+                             struct sr_err *err)
+{
+    int status = build_checkpoint(store, now_ms, out, err);
     return sr_store_fail_if_corrupt(store, status, err);
 }
 
@@ -109,26 +111,23 @@ static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_m
                         uint64_t slack_ms, uint64_t until_max, struct sr_audit_link *ret,
                         struct sr_err *err)
 {
-    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     struct sr_audit_block block;
-    int status = SR_OK;
     for (size_t i = 0; i < SR_AUDIT_PRUNE_BLOCKS_MAX && cursor.at.number < cursor.span.head.number;
          i++) {
         uint64_t newest_ms = 0;
-        status = sr_audit_next(&cursor, &block, err);
-        status =
-            status == SR_OK ? sr_audit_block_each(&block, keep_newest, &newest_ms, err) : status;
-        if (status == SR_OK && newest_ms > now_ms) {
+        SR_TRY(sr_audit_next(&cursor, &block, err));
+        SR_TRY(sr_audit_block_each(&block, keep_newest, &newest_ms, err));
+        if (newest_ms > now_ms) {
             continue; /* a clock was wrong: it expires with the blocks after it */
         }
-        if (status != SR_OK || block.end.number > until_max ||
+        if (block.end.number > until_max ||
             newest_ms >= before_ms - (ret->number == 0 ? slack_ms : 0)) {
             break;
         }
         *ret = block.end;
     }
-    sr_audit_cursor_close(&cursor);
-    return status;
+    return SR_OK;
 }
 
 /* The same for entries that were moved. */
@@ -159,30 +158,35 @@ static bool waits_for_moved(const Strongroom__V1__AuditState *record, uint64_t n
     return waits;
 }
 
-int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
-                               uint64_t until_max, struct sr_buf *out, struct sr_err *err)
+static int sign_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                        uint64_t until_max, struct sr_buf *out, uint64_t slack_ms,
+                        struct sr_err *err)
 {
-    uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
-    struct sr_backup_secret *secret = NULL;
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     struct sr_audit_link base = {0};
-    struct sr_view *view = NULL;
-    if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
-        return SR_OK;
-    }
-    int status = sr_view_open(store, &view, err);
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
     SR_SHARED const Strongroom__V1__AuditState *record =
         sr_store_audit(store); /* not older than the view */
     if (waits_for_moved(record, now_ms)) {
         find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, &base);
-    } else if (status == SR_OK) {
-        status = find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err);
+    } else {
+        SR_TRY(find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err));
     }
-    sr_view_close(view);
-    if (status == SR_OK && base.number > 0) {
-        status = sr_store_backup_secret(store, &secret, err);
-        status = status == SR_OK ? sr_audit_prune_record_sign(&base, secret->signing_seed, out, err)
-                                 : status;
+    if (base.number > 0) {
+        SR_TRY(sr_store_backup_secret(store, &secret, err));
+        SR_TRY(sr_audit_prune_record_sign(&base, secret->signing_seed, out, err));
     }
-    sr_backup_secret_free(secret);
+    return SR_OK;
+}
+
+int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                               uint64_t until_max, struct sr_buf *out, struct sr_err *err)
+{
+    uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
+    if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
+        return SR_OK;
+    }
+    int status = sign_expired(store, now_ms, retention_ms, until_max, out, slack_ms, err);
     return sr_store_fail_if_corrupt(store, status, err);
 }

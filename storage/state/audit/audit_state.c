@@ -303,16 +303,16 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
-    int status = SR_OK;
     if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
-        return status;
+        return SR_OK;
     }
     SR_SHARED const Strongroom__V1__AuditState *state =
         sr_system_record_current(store, SR_SYSTEM_AUDIT);
+    int status = SR_OK;
     if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        status = apply_prune_record(store, state, command->prune, false, err);
+        SR_TRY(apply_prune_record(store, state, command->prune, false, err));
     } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
-        status = apply_prune_record(store, state, command->move, true, err);
+        SR_TRY(apply_prune_record(store, state, command->move, true, err));
     } else {
         Strongroom__V1__AuditState next = *state;
         if (next.salt_key.len == 0 && command->random.len == SR_AUDIT_SALT_KEY_BYTES) {

@@ -135,6 +135,5 @@ int sr_users_narrow(struct sr_bytes old, struct sr_bytes newest, struct sr_buf *
         narrow_state(state, later, ret);
         sr_message_append(out, &state->base);
     }
-    int status = SR_OK;
-    return status;
+    return SR_OK;
 }

@@ -64,8 +64,7 @@ int sr_users_state_check(const struct sr_store *store, struct sr_system_record *
     }
     system_record->epoch = record->epoch;
     system_record->cached[SR_USERS_ENABLED] = (unsigned)record->enabled;
-    int status = SR_OK;
-    return status;
+    return SR_OK;
 }
 
 int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record,
@@ -80,8 +79,7 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
         return sr_err_set(err, SR_CORRUPT, "session state: malformed");
     }
     system_record->epoch = record->epoch;
-    int status = SR_OK;
-    return status;
+    return SR_OK;
 }
 
 /* ---- Apply ---- */

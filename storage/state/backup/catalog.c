@@ -118,33 +118,29 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
                           enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_bytes packed = {rotation->secret.data, rotation->secret.len};
-    struct sr_backup_secret *secret = NULL;
-    struct sr_buf out = {0};
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf out = {0};
     uint8_t digest[SR_SHA256_BYTES];
     uint8_t signature[SR_SIGNATURE_BYTES];
-    int status = SR_OK;
     *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL ? SR_API_BACKUP_NO_CATALOG
                  : packed.size != SR_BACKUP_SECRET_BYTES          ? SR_API_BACKUP_INVALID
                                                                   : SR_API_NONE;
-    if (*ret_error == SR_API_NONE && (status = secret_digest(packed, digest, err)) == SR_OK &&
-        (status = sr_backup_secret_unpack(packed.data, &secret, err)) == SR_OK &&
-        (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
-                                         secret->public_key, signature, err)) ==
-            SR_OK) { /* the secret starts with the seed */
-        SR_SHARED const Strongroom__BackupCatalog *catalog =
-            sr_system_record_current(store, SR_SYSTEM_CATALOG);
-        *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
+    if (*ret_error != SR_API_NONE) {
+        return SR_OK;
     }
+    SR_TRY(secret_digest(packed, digest, err));
+    SR_TRY(sr_backup_secret_unpack(packed.data, &secret, err));
+    /* The secret starts with the seed. */
+    SR_TRY(sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
+                                  secret->public_key, signature, err));
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
     if (out.size > 0) {
-        status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                                 sr_system_record_secret_new(packed), err);
+        SR_TRY(install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
+                               sr_system_record_secret_new(packed), err));
     }
-    sr_backup_secret_free(secret);
-    sr_buf_close(&out);
-    if (packed.size > 0) {
-        sr_secret_wipe(rotation->secret.data, rotation->secret.len);
-    }
-    return status;
+    return SR_OK;
 }
 
 /* Installs @packed, unless it is empty, with the current secret. Frees @packed. */
@@ -213,7 +209,12 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
         return apply_init(store, hash, command->init, ret_error, err);
     }
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET) {
-        return apply_rotation(store, hash, command->rotate_secret, ret_error, err);
+        ProtobufCBinaryData secret = command->rotate_secret->secret;
+        int status = apply_rotation(store, hash, command->rotate_secret, ret_error, err);
+        if (secret.len > 0) {
+            sr_secret_wipe(secret.data, secret.len);
+        }
+        return status;
     }
     return apply_other(store, hash, command, ret_error, err);
 }

@@ -111,24 +111,22 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                              const Strongroom__ClusterChange *command, struct sr_reply *reply,
                              enum sr_api_error *ret_error, struct sr_err *err)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     SR_SHARED const Strongroom__Membership *before =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
-    int status = SR_OK;
     *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
     if (packed.size > 0 && !is_valid((struct sr_bytes){packed.data, packed.size})) {
         *ret_error = SR_API_MEMBER_INVALID; /* installing it would stop every node */
     } else if (packed.size > 0) {
-        status =
-            sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
+        SR_TRY(
+            sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err));
     }
-    if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
+    if (*ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
         SR_SHARED const Strongroom__Membership *after =
             sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
         sr_cluster_pack_response(before, after, command, &reply->buf);
     }
-    sr_buf_close(&packed);
-    return status;
+    return SR_OK;
 }
 
 int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,

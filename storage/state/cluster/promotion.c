@@ -186,17 +186,14 @@ int sr_promotion_apply(struct sr_store *store, struct sr_statehash *hash,
 {
     SR_SHARED const Strongroom__Membership *before =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
-    struct builder *builder = sr_zalloc(sizeof(*builder));
-    int status = SR_OK;
+    SR_AUTO_PTR(sr_free) struct builder *builder = sr_zalloc(sizeof(*builder));
     bool is_valid = is_in_its_entry(&store->apply, before, lineage);
     if (is_valid) {
         build(builder, &store->apply, before, lineage);
     }
     if (is_valid && sr_membership_is_valid(&builder->membership)) {
-        status = promote(store, hash, before, &builder->membership, err);
-    } else {
-        *ret_error = SR_API_MEMBER_INVALID;
+        return promote(store, hash, before, &builder->membership, err);
     }
-    sr_free(builder);
-    return status;
+    *ret_error = SR_API_MEMBER_INVALID;
+    return SR_OK;
 }

@@ -655,6 +655,8 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     return sr_system_record_install(store, hash, SR_SYSTEM_ERASURE, system_record, err);
 }
 
+SR_DEFINE_AUTO_PTR(builder_free, struct erasure_builder *);
+
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err)
@@ -669,12 +671,11 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
         }
     }
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
-    struct erasure_builder *builder = builder_of(store, old);
-    int status = SR_OK;
+    SR_AUTO_PTR(builder_free) struct erasure_builder *builder = builder_of(store, old);
     if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
         *ret_error = configure(builder, command->configure);
         if (*ret_error == SR_API_NONE) {
-            status = classify_patterns(builder, change, old->n_patterns, err);
+            SR_TRY(classify_patterns(builder, change, old->n_patterns, err));
         }
     } else if (old->epoch == 0) {
         *ret_error = SR_API_ERASURE_INVALID;
@@ -691,13 +692,12 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
     } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED) {
         *ret_error = sr_key_copies_remove(&builder->state, &builder->holders, command->wiped);
     } else {
-        status = apply_request(builder, *change, command, wall_ms, reply, ret_error, err);
+        SR_TRY(apply_request(builder, *change, command, wall_ms, reply, ret_error, err));
     }
-    if (status == SR_OK && *ret_error == SR_API_NONE) {
-        status = install(builder, change->hash, err);
+    if (*ret_error == SR_API_NONE) {
+        SR_TRY(install(builder, change->hash, err));
     }
-    builder_free(builder);
-    return status;
+    return SR_OK;
 }
 
 int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,

@@ -37,7 +37,8 @@ static int read_block(struct sr_audit_cursor *cursor, uint64_t after, struct mat
     int status = sr_audit_seek(cursor, after, err);
 
     match->is_found = false;
-    SR_TRY(status == SR_OK ? sr_audit_next(cursor, ret, err) : status);
+    SR_TRY(status);
+    SR_TRY(sr_audit_next(cursor, ret, err));
     return sr_audit_block_each(ret, visit, match, err);
 }
 

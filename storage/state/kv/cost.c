@@ -77,8 +77,8 @@ static int measure(struct sr_view *view, const struct sr_interval *keys, int64_t
     int status = SR_NOT_FOUND;
     if (keys->end.size == 0) {
         sr_work_spend(work, sr_key_weight(key));
-        if (extent != NULL &&
-            (status = sr_range_get(view, key, revision, &version, err)) == SR_OK) {
+        status = extent != NULL ? sr_range_get(view, key, revision, &version, err) : SR_NOT_FOUND;
+        if (status == SR_OK) {
             extend(extent, key, sr_version_plain_size(&version));
         }
         return status == SR_NOT_FOUND ? SR_OK : status;

@@ -506,12 +506,20 @@ static void respond(const struct step *step, struct sr_reply *reply)
                        is_policy && step->is_changed);
 }
 
+static void step_close(struct step *step)
+{
+    sr_free(step->revoked);
+    sr_policy_settings_close(&step->settings);
+    sr_policy_close(&step->policy);
+}
+
 int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_store *store = change->store;
     SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
     struct sr_policy defaults = sr_policy_defaults();
+    SR_AUTO(step_close)
     struct step step = {.change = change,
                         .store = store,
                         .command = command,
@@ -522,16 +530,13 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
         step.pending[i] = old->pending[i];
     }
     step.next.pending = step.pending;
-    int status = dispatch(&step);
-    if (status == SR_OK && step.error == SR_API_NONE) {
+    SR_TRY(dispatch(&step));
+    if (step.error == SR_API_NONE) {
         respond(&step, reply);
-        status = sr_policy_state_install(store, step.next, err);
+        SR_TRY(sr_policy_state_install(store, step.next, err));
     }
     *ret_error = step.error;
-    sr_free(step.revoked);
-    sr_policy_settings_close(&step.settings);
-    sr_policy_close(&step.policy);
-    return status;
+    return SR_OK;
 }
 
 int sr_policy_apply_promotion(struct sr_store *store, uint64_t now_ms, struct sr_err *err)

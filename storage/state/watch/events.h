@@ -48,6 +48,7 @@ bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision);
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
                                          const struct sr_event_filter *filter);
 void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_event_iter_close, struct sr_event_iter *);
 
 /* Reads the next event. *work is charged for the events examined and the KiB of values read,
  * including previous values that were packed since the last call. SR_AGAIN: *work is exhausted.
