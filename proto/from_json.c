@@ -9,7 +9,7 @@
 
 #include "base/base64.h"
 #include "base/check.h"
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 #include "proto/limits.h"
 
 enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2 };

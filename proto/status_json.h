@@ -6,7 +6,7 @@
 #ifndef SR_PROTO_STATUS_JSON_H
 #define SR_PROTO_STATUS_JSON_H
 
-#include "base/json_object.h"
+#include "base/json/object.h"
 #include "proto/strongroom.pb-c.h"
 
 /* Who reads a status. The admin port can have another CA than the client port, or none. */

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "base/json.h"
+#include "base/json/stream.h"
 #include "node/config/schema.h"
 #include "proto/api_error.h"
 #include "proto/limits.h"

@@ -4,7 +4,7 @@
  */
 #include "node/admin/history.h"
 
-#include "base/json_object.h"
+#include "base/json/object.h"
 #include "node/admin/metrics_page.h"
 
 static void add_buckets(uint64_t sums[SR_HISTOGRAM_BUCKETS], const struct sr_histogram *histogram)

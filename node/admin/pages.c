@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/json_object.h"
+#include "base/json/object.h"
 #include "node/admin/exposition.h"
 #include "node/admin/home_page.h"
 #include "node/admin/members_view.h"

@@ -6,7 +6,7 @@
 #ifndef SR_NODE_ADMIN_STATUS_PAGE_H
 #define SR_NODE_ADMIN_STATUS_PAGE_H
 
-#include "base/json_object.h"
+#include "base/json/object.h"
 #include "node/admin/admin.h"
 
 void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page);

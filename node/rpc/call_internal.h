@@ -6,7 +6,7 @@
 #ifndef SR_NODE_RPC_CALL_INTERNAL_H
 #define SR_NODE_RPC_CALL_INTERNAL_H
 
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 #include "node/rpc/grpc.h"
 #include "node/rpc/rpc.h"
 #include "proto/gateway.h"

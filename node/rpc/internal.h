@@ -14,7 +14,7 @@
 #include <nghttp2/nghttp2.h>
 #include <pthread.h>
 
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 #include "node/net/handshakes.h"
 #include "node/net/stream.h"
 #include "node/net/wake.h"

@@ -19,7 +19,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/json.h"
+#include "base/json/stream.h"
 #include "node/rpc/http1.h"
 #include "node/rpc/web.h"
 #include "proto/from_json.h"

@@ -10,7 +10,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 #include "base/rfc3339.h"
 #include "base/secret.h"
 #include "storage/target/credentials.h"

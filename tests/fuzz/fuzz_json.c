@@ -4,7 +4,7 @@
  * yield a valid message that survives a round trip through JSON.
  */
 #include "base/check.h"
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 #include "proto/from_json.h"
 #include "proto/gateway.h"
 #include "proto/message.h"

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_object.h"
+#include "base/json/object.h"
 #include "base/tree.h"
 #include "client/cli/encryption/certificate.h"
 #include "client/lib/strongroom.h"

@@ -6,7 +6,7 @@
 #ifndef SR_CLIENT_CLI_SETTINGS_H
 #define SR_CLIENT_CLI_SETTINGS_H
 
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 
 enum setting {
     SETTING_ENDPOINTS,

@@ -5,8 +5,8 @@
 #ifndef SR_CLIENT_CLI_TEXT_H
 #define SR_CLIENT_CLI_TEXT_H
 
-#include "base/json_object.h"
-#include "base/json_reader.h"
+#include "base/json/object.h"
+#include "base/json/reader.h"
 #include "client/lib/strongroom.h"
 
 /* Returns the contents of @buf, valid until it changes. */

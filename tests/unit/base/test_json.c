@@ -2,7 +2,7 @@
  *
  * Tests the JSON writer.
  */
-#include "base/json.h"
+#include "base/json/stream.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "base/json_object.h"
+#include "base/json/object.h"
 #include "base/utf8.h"
 
 static void values_are_separated(void **state)

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 #include "proto/from_json.h"
 #include "proto/gateway.h"
 #include "proto/lease.pb-c.h"

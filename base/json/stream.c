@@ -2,7 +2,7 @@
  *
  * Appends JSON to a buffer, adding commas and escaping strings.
  */
-#include "base/json.h"
+#include "base/json/stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  *
  * Converts C values to Jansson values, and serializes those into a buffer.
  */
-#include "base/json_object.h"
+#include "base/json/object.h"
 
 #include <inttypes.h>
 

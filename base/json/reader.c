@@ -2,7 +2,7 @@
  *
  * Wraps Jansson to count and wipe its memory and to keep the input out of error messages.
  */
-#include "base/json_reader.h"
+#include "base/json/reader.h"
 
 #include <ctype.h>
 #include <malloc.h>

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Streams JSON (RFC 8259) for the gateway, whose responses are too large for a tree
- * (json_object.h). Each call appends one element; commas are added automatically.
+ * (object.h). Each call appends one element; commas are added automatically.
  */
-#ifndef SR_BASE_JSON_H
-#define SR_BASE_JSON_H
+#ifndef SR_BASE_JSON_STREAM_H
+#define SR_BASE_JSON_STREAM_H
 
 #include <stdbool.h>
 #include <stdint.h>
