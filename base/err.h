@@ -39,7 +39,8 @@ int sr_err_prefix(struct sr_err *err, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Evaluates @call, and returns its status from the enclosing function unless it is SR_OK. Whatever
- * the function must release at that point needs automatic cleanup (base/cleanup.h). */
+ * the function must release at that point needs automatic cleanup (base/cleanup.h). A compound
+ * literal in @call does not outlive the call. */
 #define SR_TRY(call)                                                                               \
     ({                                                                                             \
         int sr_tried = (call);                                                                     \
