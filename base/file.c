@@ -59,11 +59,8 @@ int sr_file_read(const char *path, size_t bytes_max, struct sr_buf *out, struct 
     if (fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open %s", path);
     }
-    int status = sr_file_read_fd(fd, bytes_max, out, err);
-    if (status != SR_OK) {
-        (void)sr_err_prefix(err, "%s", path);
-    }
-    return status;
+    SR_TRY_PREFIX(sr_file_read_fd(fd, bytes_max, out, err), err, "%s", path);
+    return SR_OK;
 }
 
 void sr_fd_close(int *fd)

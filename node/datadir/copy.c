@@ -58,16 +58,12 @@ static int copy_file(const char *from, const char *to, const char *name, uint64_
 {
     const char *source = SR_PATH(from, name);
     const char *copy = SR_PATH(to, name);
-    int in = open(source, O_RDONLY | O_CLOEXEC);
+    SR_AUTO(sr_fd_close) int in = open(source, O_RDONLY | O_CLOEXEC);
     if (in < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", source);
     }
-    int status = copy_open_file(in, copy, changed_ms, err);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s", source);
-    }
-    close(in);
-    return status;
+    SR_TRY_PREFIX(copy_open_file(in, copy, changed_ms, err), err, "%s", source);
+    return SR_OK;
 }
 
 /* Copies all files in @dir, whose path is @from. It must have no subdirectories. */

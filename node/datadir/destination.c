@@ -104,10 +104,7 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
     strip_slashes(ret->path);
-    int status = follow(ret->path, err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "data_dir");
-    }
+    SR_TRY_PREFIX(follow(ret->path, err), err, "data_dir");
     ret->is_mount = is_mounted(ret->path) || is_parent_read_only(ret->path);
     find_owner(ret, master_key_file);
     return snprintf(ret->work, sizeof(ret->work), ret->is_mount ? "%s/.%s" : "%s.%s", ret->path,

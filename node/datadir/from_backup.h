@@ -15,6 +15,7 @@
 #include "storage/backup/restore/fetch.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 
 struct sr_restore {
     struct sr_config *config; /* of the new node */

@@ -62,11 +62,8 @@ static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
                                          .keyring = source->keyring,
                                          .cluster_id = source->cluster_id,
                                          .member_id = source->member_id};
-    int status = sr_store_open(&store, &source->store, err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "state");
-    }
-    status = sr_raftlog_open(&raftlog, &source->log, &source->log_state, err);
+    SR_TRY_PREFIX(sr_store_open(&store, &source->store, err), err, "state");
+    int status = sr_raftlog_open(&raftlog, &source->log, &source->log_state, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "log");
 }
 

@@ -219,3 +219,57 @@ int sr_object_open(const char *name, const char *fingerprint,
     }
     return SR_OK;
 }
+
+/* ---- At a target ---- */
+
+#define OBJECTS_MAX      65536
+#define OBJECT_BYTES_MAX ((size_t)SR_SUBJECTS_MAX * SR_SUBJECT_ROW_BYTES + SR_SIGNED_BYTES_MAX)
+
+static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct sr_subject_keys_list *list = arg;
+    if (list->count == OBJECTS_MAX) {
+        return sr_err_set(err, SR_LIMIT, "the target has more than %d subject key objects",
+                          OBJECTS_MAX);
+    }
+    list->names = sr_realloc(list->names, (list->count + 1) * sizeof(*list->names));
+    list->count += sr_subject_keys_parse(object->name, &list->names[list->count]);
+    return SR_OK;
+}
+
+static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
+                                         void *, struct sr_err *),
+                     struct sr_target *target, uint64_t lineage, struct sr_subject_keys_list *list,
+                     struct sr_err *err)
+{
+    char prefix[32];
+    (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
+    list->count = 0;
+    return list_objects(target, prefix, add_name, list, err);
+}
+
+int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+                         struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list, target, lineage, list, err);
+}
+
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list_versions, target, lineage, list, err);
+}
+
+int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
+                  const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
+{
+    sr_buf_wipe(ret);
+    SR_TRY(sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err));
+    ret->capacity = ret->size;
+    int status = sr_object_open(name, fingerprint, keyring, ret, err);
+    if (status != SR_OK) {
+        sr_buf_wipe(ret);
+        (void)sr_err_prefix(err, "%s", name);
+    }
+    return status;
+}

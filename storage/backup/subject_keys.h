@@ -18,8 +18,9 @@
 
 #include "base/alloc.h"
 #include "proto/backup.pb-c.h"
-#include "storage/backup/restore/plan.h"
+#include "storage/backup/manifest.h"
 #include "storage/state/erasure/erasure.h"
+#include "storage/target/target.h"
 
 struct sr_subject_keys_name {
     uint64_t lineage;
@@ -77,30 +78,5 @@ int sr_object_open(const char *name, const char *fingerprint,
 /* Downloads the object into @ret, which the caller wipes, and does the same. */
 int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
                   const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err);
-
-/* ---- For a restore ---- */
-
-/* Where the keys come from. NULL: as for the backups. All is borrowed. */
-struct sr_subject_source {
-    struct sr_target *target;
-    const struct sr_recovery_private *key;
-    const char *signed_by; /* a cluster restored from these backups */
-    uint64_t owner_id;     /* of the target, whose keys replace those that it has adopted; or 0 */
-    bool may_be_stale;     /* older keys are better than none */
-    bool drops_keyless;    /* skip records whose keys are lost */
-};
-
-/* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
-void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
-/* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of
- * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_object_get. */
-int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
-                          const struct sr_subject_keys_name *needed, const char *fingerprint,
-                          struct sr_archive_keyring keyring, struct sr_buf *ret,
-                          struct sr_err *err);
-/* The same for all manifests that @plan has seen. @ret stays empty if it goes without keys. */
-int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
-                        struct sr_target *target, struct sr_archive_keyring keyring,
-                        struct sr_buf *ret, struct sr_err *err);
 
 #endif

@@ -10,7 +10,7 @@
 #include "client/cli/core/command.h"
 #include "node/config/config.h"
 #include "storage/backup/restore/plan.h"
-#include "storage/backup/subject_keys.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/target/target.h"
 
 #define SOURCE_PARALLEL_MAX 32

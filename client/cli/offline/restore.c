@@ -30,6 +30,7 @@
 #include "node/datadir/from_backup.h"
 #include "storage/backup/owner.h"
 #include "storage/backup/restore/newest_users.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 
 /* How many corrupt archives --salvage skips. More indicate a different problem. */
 #define RESTORE_EXCLUDED_MAX 64

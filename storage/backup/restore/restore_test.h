@@ -15,7 +15,7 @@
 #include "base/buf.h"
 #include "proto/archive.pb-c.h"
 #include "storage/backup/manifest.h"
-#include "storage/backup/subject_keys.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/target/target.h"
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 
 struct staging {
     struct sr_stage *stage;

@@ -20,7 +20,7 @@
 #include "storage/backup/restore/fetch.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/staging.h"
-#include "storage/backup/subject_keys.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/encryption/archive_key.h"
 
 struct sr_stage {

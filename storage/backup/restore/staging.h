@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 
 #include "storage/backup/archive.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/auth/users_narrow.h"
 

@@ -22,6 +22,7 @@
 #include "storage/backup/audit_segment.h"
 #include "storage/backup/manifest.h"
 #include "storage/backup/restore/plan_internal.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/encryption/curves.h"
 #include "storage/target/target.h"
 

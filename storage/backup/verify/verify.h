@@ -16,7 +16,7 @@
 
 #include "storage/backup/parallel.h"
 #include "storage/backup/restore/plan.h"
-#include "storage/backup/subject_keys.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 
 struct sr_verify {
     struct sr_targets targets; /* one archive at a time for each */

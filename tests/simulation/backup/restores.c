@@ -8,6 +8,7 @@
 
 #include "base/tree.h"
 #include "storage/backup/restore/stage.h"
+#include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/state.h"
