@@ -121,3 +121,13 @@ const char *sr_alarm_name(int alarm)
         protobuf_c_enum_descriptor_get_value(&etcdserverpb__alarm_type__descriptor, alarm);
     return value == NULL ? "UNKNOWN" : value->name;
 }
+
+bool sr_cluster_has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type)
+{
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        if (membership->alarms[i]->member_id == member && membership->alarms[i]->alarm == type) {
+            return true;
+        }
+    }
+    return false;
+}

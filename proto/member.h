@@ -40,4 +40,7 @@ const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *me
 /* "NOSPACE" or "CORRUPT", as in etcd; "UNKNOWN" for an alarm that this version does not know. */
 const char *sr_alarm_name(int alarm);
 
+/* Whether the member has an alarm of that etcdserverpb.AlarmType. */
+bool sr_cluster_has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type);
+
 #endif

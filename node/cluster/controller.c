@@ -188,16 +188,6 @@ static void reconcile_membership(struct sr_controller *controller, uint64_t now_
 
 /* ---- Disk space ---- */
 
-static bool has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type)
-{
-    for (size_t i = 0; i < membership->n_alarms; i++) {
-        if (membership->alarms[i]->member_id == member && membership->alarms[i]->alarm == type) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Raises or clears this node's NOSPACE alarm once the disk's state has been the same for two
  * rounds. */
 static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
@@ -210,8 +200,8 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
     controller->was_disk_full = is_full;
     if (!is_stable || now_ms < controller->alarm_after_ms ||
         sr_cluster_member(membership, controller->options.self) == NULL ||
-        is_full ==
-            has_alarm(membership, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
+        is_full == sr_cluster_has_alarm(membership, controller->options.self,
+                                        ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         return;
     }
     alarm.member_id = controller->options.self;
@@ -239,8 +229,8 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
 /* A member with diverged state or a full disk should not be the leader. */
 static bool has_any_alarm(const Strongroom__Membership *membership, uint64_t member)
 {
-    return has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ||
-           has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    return sr_cluster_has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ||
+           sr_cluster_has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
 }
 
 /* Lists the members with their health as reported by the leader; none if that report is stale. A

@@ -4,6 +4,7 @@
  */
 #include "node/cluster/member_health.h"
 
+#include "proto/member.h"
 #include "proto/rpc.pb-c.h"
 
 const struct sr_member_progress *sr_member_progress_find(const struct sr_member_progress *progress,
@@ -17,17 +18,6 @@ const struct sr_member_progress *sr_member_progress_find(const struct sr_member_
     return NULL;
 }
 
-static bool is_quarantined(const Strongroom__Membership *membership, uint64_t member)
-{
-    for (size_t i = 0; i < membership->n_alarms; i++) {
-        if (membership->alarms[i]->member_id == member &&
-            membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void sr_member_health(const Strongroom__Membership *membership,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out)
@@ -35,12 +25,14 @@ void sr_member_health(const Strongroom__Membership *membership,
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *one = sr_member_progress_find(progress, count, member->id);
-        out[i] = (struct sr_zone_member){.id = member->id,
-                                         .name = member->name,
-                                         .zone = member->zone,
-                                         .voter = one != NULL && one->role == SR_ROLE_VOTER,
-                                         .healthy = one != NULL && one->up && one->caught_up &&
-                                                    !is_quarantined(membership, member->id)};
+        out[i] = (struct sr_zone_member){
+            .id = member->id,
+            .name = member->name,
+            .zone = member->zone,
+            .voter = one != NULL && one->role == SR_ROLE_VOTER,
+            .healthy =
+                one != NULL && one->up && one->caught_up &&
+                !sr_cluster_has_alarm(membership, member->id, ETCDSERVERPB__ALARM_TYPE__CORRUPT)};
     }
 }
 

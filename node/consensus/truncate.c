@@ -47,12 +47,10 @@ static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
         now_ms + (now_ms - truncation->since_ms < LAG_TIMEOUT_MS ? ENTRY_PAUSE_MS : LAG_TIMEOUT_MS);
     Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
     Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(CHECK, check, &check);
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
     sr_random_bytes(&command.origin, sizeof(command.origin));
     command.origin |= 1; /* 0 is reserved for the core */
     command.wall_ms = sr_clock_wall_ms();
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = &change;
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command.origin;
     sr_check(sr_command_pack(&command, &proposal->command) == SR_API_NONE);

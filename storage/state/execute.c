@@ -120,15 +120,9 @@ static bool may_wait(const Strongroom__BackupChange *change)
            (change->adopt->retire || change->adopt->forced);
 }
 
-static bool is_auth_enabled(const struct sr_store *store)
-{
-    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
-    return users != NULL && users->cached[SR_USERS_ENABLED] != 0;
-}
-
 static uint64_t grantor_of(struct sr_store *store, const Strongroom__Command *command)
 {
-    return is_auth_enabled(store) && command->user != NULL
+    return sr_users_auth_enabled(store) && command->user != NULL
                ? sr_lease_grantor(store->apply_context->access, command->user)
                : 0;
 }
@@ -237,7 +231,7 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
 {
     struct sr_access *access = store->apply_context->access;
     *ret_error = sr_policy_admit(store, command);
-    if (*ret_error != SR_API_NONE || !is_auth_enabled(store)) {
+    if (*ret_error != SR_API_NONE || !sr_users_auth_enabled(store)) {
         return SR_OK;
     }
     (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);

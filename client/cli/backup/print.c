@@ -9,23 +9,17 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hex.h"
+#include "base/rfc3339.h"
 #include "client/cli/util/output.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/summary.h"
 
-#define TIME_CHARS sizeof("2026-12-31T23:59:59Z")
-
 /* Formats @time_ms in UTC, or as "never" if it is 0. */
-static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
+static const char *time_text(char out[SR_RFC3339_CHARS], uint64_t time_ms)
 {
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm parts;
-    (void)snprintf(out, TIME_CHARS, "never");
-    if (time_ms > 0 && gmtime_r(&seconds, &parts) != NULL) {
-        (void)strftime(out, TIME_CHARS, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    }
-    return out;
+    return time_ms == 0 ? "never" : sr_rfc3339_text(time_ms - time_ms % 1000, out);
 }
 
 /* ---- Full backups ---- */
@@ -49,7 +43,7 @@ void backup_print_list(const BackupStatus *status, const char *target)
         if (target != NULL && strcmp(entry->target, target) != 0) {
             continue;
         }
-        char text[TIME_CHARS];
+        char text[SR_RFC3339_CHARS];
         output_table_row(&table);
         output_table_set(&table, 0, "%s", entry->target);
         output_table_set(&table, 1, "%" PRIu64, entry->sequence);
@@ -66,11 +60,8 @@ void backup_print_list(const BackupStatus *status, const char *target)
 
 static void put_hex(json_t *json, const char *name, const ProtobufCBinaryData *data)
 {
-    char text[2 * 32 + 1] = "";
-    for (size_t i = 0; i < data->len && i < 32; i++) {
-        (void)snprintf(text + 2 * i, 3, "%02x", data->data[i]);
-    }
-    sr_json_set_text(json, name, text);
+    char text[2 * 32 + 1];
+    sr_json_set_text(json, name, sr_hex(data->data, data->len < 32 ? data->len : 32, text));
 }
 
 static json_t *entry_json(const Strongroom__BackupEntry *entry)
@@ -113,7 +104,7 @@ static void print_chain(const BackupStatus *status, const char *target, enum sr_
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(status->catalog, target, kind);
     const Strongroom__BackupClaim *claim = sr_backup_claim(status->catalog, target, kind);
-    char text[TIME_CHARS];
+    char text[SR_RFC3339_CHARS];
     printf("  %s: ", kind == SR_ARCHIVE_FULL ? "full" : "incremental");
     if (chain == NULL || chain->completed == 0) {
         printf("none yet");
@@ -134,7 +125,7 @@ static void print_chain(const BackupStatus *status, const char *target, enum sr_
 
 static void print_restore_test(const Strongroom__BackupEntry *last)
 {
-    char text[TIME_CHARS];
+    char text[SR_RFC3339_CHARS];
     if (last == NULL) {
         puts("  restore test: none yet");
     } else if (last->test_passed) {
@@ -184,8 +175,8 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
                (double)target->lag_ms / 1000);
     }
     if (target->restorable_from_ms > 0) {
-        char text[TIME_CHARS];
-        char until[TIME_CHARS];
+        char text[SR_RFC3339_CHARS];
+        char until[SR_RFC3339_CHARS];
         printf("  restorable: any time from %s to %s\n",
                time_text(text, target->restorable_from_ms),
                time_text(until, target->restorable_until_ms));
@@ -228,7 +219,7 @@ void backup_print_status(const BackupStatus *status)
         puts("the cluster has no backup catalog yet");
         return;
     }
-    char text[TIME_CHARS];
+    char text[SR_RFC3339_CHARS];
     print_signer(status);
     printf("next full backup: %s\n", time_text(text, status->next_ms));
     for (size_t i = 0; i < status->n_targets; i++) {

@@ -29,19 +29,15 @@ static void handle_lease_grant(struct sr_api *api, struct sr_call *call, Protobu
     while (request->id == 0) {
         request->id = (int64_t)(sr_random_id() & INT64_MAX);
     }
-    propose_lease(api, call,
-                  &(Strongroom__LeaseChange){
-                      PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
-                      .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_GRANT, .grant = request});
+    Strongroom__LeaseChange change = SR_LEASE_CHANGE(GRANT, grant, request);
+    propose_lease(api, call, &change);
 }
 
 static void handle_lease_revoke(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    propose_lease(
-        api, call,
-        &(Strongroom__LeaseChange){PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
-                                   .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE,
-                                   .revoke = (Etcdserverpb__LeaseRevokeRequest *)message});
+    Strongroom__LeaseChange change =
+        SR_LEASE_CHANGE(REVOKE, revoke, (Etcdserverpb__LeaseRevokeRequest *)message);
+    propose_lease(api, call, &change);
 }
 
 /* ---- LeaseTimeToLive ---- */

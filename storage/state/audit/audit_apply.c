@@ -67,17 +67,11 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
     }
 }
 
-static bool is_authenticated(const struct sr_store *store)
-{
-    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
-    return users != NULL && users->cached[SR_USERS_ENABLED] != 0;
-}
-
 void sr_audit_before(struct sr_store *store)
 {
     struct sr_audit_context *audit = &store->apply_context->audit;
     audit->is_enabled = has_cached_flag(store, SR_AUDIT_ENABLED);
-    audit->is_authenticated = is_authenticated(store);
+    audit->is_authenticated = sr_users_auth_enabled(store);
     audit->skip_entry = false;
     sr_audit_description_clear(&audit->description);
 }
@@ -234,7 +228,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
         error = SR_API_NONE;
     }
-    if (audit->is_authenticated != is_authenticated(store)) {
+    if (audit->is_authenticated != sr_users_auth_enabled(store)) {
         describe_command(&audit->description, command, error);
         sr_audit_detail(&audit->description, "was_authenticated", "%d", audit->is_authenticated);
     }

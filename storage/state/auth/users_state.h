@@ -18,6 +18,13 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
 /* Cached field of the users' system record: whether authentication is enabled. */
 enum { SR_USERS_ENABLED };
 
+/* Returns that field. Apply thread. */
+static inline bool sr_users_auth_enabled(const struct sr_store *store)
+{
+    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
+    return users != NULL && users->cached[SR_USERS_ENABLED] != 0;
+}
+
 /* Apply thread: executes @command, whose timestamp is @wall_ms, as part of the current entry. Fails
  * only if the store fails. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
+#include "proto/member.h"
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/mvcc/store_internal.h"
@@ -31,24 +32,14 @@ struct builder {
     uint64_t others[SR_MEMBERS_MAX];
 };
 
-static bool is_quarantined(const Strongroom__Membership *membership, uint64_t id)
-{
-    for (size_t i = 0; i < membership->n_alarms; i++) {
-        if (membership->alarms[i]->member_id == id &&
-            membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The new cluster keeps the members of the promoted region, and the standbys of all others. A
  * quarantined one is removed, because a voter's alarm would stop all writes. */
 static bool is_kept(const Strongroom__Membership *before, const Strongroom__MemberInfo *member,
                     const Strongroom__Promotion *promotion)
 {
     return (member->standby || strcmp(member->region, promotion->region) == 0) &&
-           (sr_promotion_has_voter(promotion, member->id) || !is_quarantined(before, member->id));
+           (sr_promotion_has_voter(promotion, member->id) ||
+            !sr_cluster_has_alarm(before, member->id, ETCDSERVERPB__ALARM_TYPE__CORRUPT));
 }
 
 void sr_promotion_complete(Strongroom__Promotion *promotion, const Strongroom__Membership *before,

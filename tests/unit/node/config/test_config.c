@@ -4,6 +4,7 @@
  * yields an error with the file, line, field, and reason.
  */
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -510,6 +511,14 @@ static void test_invalid_files(void **state)
     }
 }
 
+static void test_long_data_dir(void **state)
+{
+    char dir[PATH_MAX] = "";
+    (void)state;
+    memset(dir, '/', PATH_MAX - NAME_MAX);
+    check_wrong(&(struct wrong){"/var/lib/strongroom", dir, "2: data_dir: path is too long"});
+}
+
 static void test_invalid_policies(void **state)
 {
     (void)state;
@@ -736,6 +745,7 @@ int main(void)
         cmocka_unit_test(test_id_covers_roles_but_not_regions),
         cmocka_unit_test(test_id_ignores_order),
         cmocka_unit_test(test_invalid_files),
+        cmocka_unit_test(test_long_data_dir),
         cmocka_unit_test(test_not_a_mapping),
         cmocka_unit_test(test_too_many),
         cmocka_unit_test(test_missing_file),
