@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "proto/command.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/mvcc/audit/audit_table.h"
@@ -208,15 +209,13 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
 static int propose(const struct sr_backup_context *context, const struct move *move,
                    struct sr_err *err)
 {
-    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
     SR_AUTO(sr_buf_close) struct sr_buf prune_record = {0};
     SR_TRY(sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed, &prune_record,
                                       err));
     moved.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};
     moved.newest_ms = move->newest_ms;
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
-    change.move = &moved;
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(MOVE, move, &moved);
     enum sr_api_error error = context->env.audit(context->env.arg, &change);
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }

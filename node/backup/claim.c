@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/attempt.h"
+#include "proto/command.h"
 
 /* ---- Taking ---- */
 
@@ -50,10 +51,8 @@ static enum sr_api_error propose_claim(struct sr_backup_job *job,
                                        const Strongroom__BackupClaim *before)
 {
     const struct sr_backup_context *context = job->context;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupClaimChange claim = STRONGROOM__BACKUP_CLAIM_CHANGE__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM;
-    change.claim = &claim;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(CLAIM, claim, &claim);
     claim.target = job->config->name;
     claim.kind = job->kind;
     claim.member_id = context->member_id;
@@ -156,10 +155,8 @@ void sr_backup_job_renew(struct sr_backup_job *job)
         abandon_claim(job);
         return;
     }
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRenew renew = STRONGROOM__BACKUP_RENEW__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
-    change.renew = &renew;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(RENEW, renew, &renew);
     renew.number = number;
     /* If the job has released its claim in the meantime, the number has changed. */
     if (job_propose(job, &change) == SR_API_BACKUP_CLAIM_LOST &&
@@ -185,12 +182,10 @@ void attempt_release_claim(const struct attempt *attempt, const char *reason)
 {
     struct sr_backup_job *job = attempt->job;
     char text[SR_BACKUP_REASON_BYTES_MAX];
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupFail failed = STRONGROOM__BACKUP_FAIL__INIT;
     atomic_store(&job->claim_number, 0);
     copy_truncated(text, sizeof(text), reason);
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL;
-    change.fail = &failed;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(FAIL, fail, &failed);
     failed.number = attempt->claim->number;
     failed.now_ms = sr_clock_wall_ms();
     failed.reason = text;

@@ -11,10 +11,9 @@ int sr_backup_open_target(const struct sr_config_backup *backup,
                           struct sr_target **ret, struct sr_target **ret_keys, struct sr_err *err)
 {
     struct sr_target_config target = sr_config_target_of(backup, config);
-    if (sr_target_open(&target, ret, err) != SR_OK ||
-        sr_config_open_subject_keys(backup, config, ret_keys, err) != SR_OK) {
-        return sr_err_prefix(err, "backup target %s", config->name);
-    }
+    SR_TRY_PREFIX(sr_target_open(&target, ret, err), err, "backup target %s", config->name);
+    SR_TRY_PREFIX(sr_config_open_subject_keys(backup, config, ret_keys, err), err,
+                  "backup target %s", config->name);
     sr_owner_guard(*ret, *ret_keys, cluster_id);
     return SR_OK;
 }

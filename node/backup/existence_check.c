@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
+#include "proto/command.h"
 
 /* The check interval, as a multiple of claim_timeout. */
 #define CHECK_INTERVAL_FACTOR 10
@@ -43,10 +44,8 @@ static int each_full(void *arg, const struct sr_target_object *object, struct sr
 static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
                            bool missing)
 {
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING;
-    change.missing = &report;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MISSING, missing, &report);
     report.target = job->config->name;
     report.sequence = sequence;
     report.incremental_until = incremental_until;

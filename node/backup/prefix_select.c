@@ -9,15 +9,14 @@
 #include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
 #include "node/backup/related/related.h"
+#include "proto/command.h"
 #include "storage/encryption/aead.h"
 
 static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                           uint64_t prefix_id, uint64_t after, struct sr_err *err)
 {
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupSetPrefix request = STRONGROOM__BACKUP_SET_PREFIX__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX;
-    change.set_prefix = &request;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(SET_PREFIX, set_prefix, &request);
     request.number = claim->number;
     request.prefix_id = prefix_id;
     request.after_sequence = after;

@@ -21,6 +21,7 @@
 #include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
 #include "node/backup/retention.h"
+#include "proto/command.h"
 #include "storage/state/audit/audit.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -338,10 +339,8 @@ static size_t last_tested(const struct prune *prune)
 static bool propose_prune(const struct prune *prune)
 {
     uint64_t *sequences = sr_alloc((prune->count + 1) * sizeof(*sequences));
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupPrune request = STRONGROOM__BACKUP_PRUNE__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE;
-    change.prune = &request;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(PRUNE, prune, &request);
     request.target = prune->job->config->name;
     request.sequence = sequences;
     for (size_t i = 0; i < prune->count; i++) {

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/backup/attempt.h"
+#include "proto/command.h"
 
 #define PAUSE_MS 100
 
@@ -55,37 +56,31 @@ static bool is_final_error(enum sr_api_error error)
            error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG;
 }
 
-static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
-{
-    return (ProtobufCBinaryData){.data = data, .len = size};
-}
-
 /* Repeats the proposal until its outcome is known, or the node shuts down. */
 static int propose_completion(struct attempt *attempt, bool keep_claim, struct sr_err *err)
 {
     const struct sr_backup_job *job = attempt->job;
     sr_check(attempt->is_uploaded);
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupComplete done = STRONGROOM__BACKUP_COMPLETE__INIT;
     uint8_t keys[SR_KEY_ID_BYTES];
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE;
-    change.complete = &done;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(COMPLETE, complete, &done);
     done.number = attempt->claim->number;
-    done.archive_id = bytes_of(attempt->info.header.id, SR_ARCHIVE_ID_BYTES);
-    done.manifest_sha256 = bytes_of(attempt->manifest_sha256, SR_MANIFEST_HASH_BYTES);
+    done.archive_id = (ProtobufCBinaryData){SR_ARCHIVE_ID_BYTES, attempt->info.header.id};
+    done.manifest_sha256 = (ProtobufCBinaryData){SR_MANIFEST_HASH_BYTES, attempt->manifest_sha256};
     done.until_revision = attempt->info.header.revision;
     done.index = attempt->info.header.index;
     done.size = attempt->info.bytes;
     done.finished_ms = attempt->finished_ms;
     done.newest_change_ms = attempt->newest_change_ms;
     done.locked_until_ms = attempt->locked_until_ms;
-    done.state_hash = bytes_of(attempt->info.keyed_state, sizeof(attempt->info.keyed_state));
+    done.state_hash =
+        (ProtobufCBinaryData){sizeof(attempt->info.keyed_state), attempt->info.keyed_state};
     done.keep_claim = keep_claim;
     done.audit_until = attempt->info.audit.head.number;
     done.audit_expired = attempt->audit_expired;
     done.since_revision = attempt->info.header.since;
     memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
-    done.keys = bytes_of(keys, sizeof(keys));
+    done.keys = (ProtobufCBinaryData){sizeof(keys), keys};
     for (;;) {
         enum sr_api_error error = job_propose(job, &change);
         if (error == SR_API_NONE || outcome_of(attempt) == OUTCOME_RECORDED) {

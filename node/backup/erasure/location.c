@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/buf.h"
+#include "proto/command.h"
 #include "storage/encryption/aead.h"
 #include "storage/encryption/curves.h"
 
@@ -71,14 +72,12 @@ static int commit(const struct sr_backup_env *env, const Strongroom__ErasureChan
 int sr_key_location_record(const struct sr_backup_env *env, const struct sr_config_target *config,
                            struct sr_key_location *location, uint64_t destroyed, struct sr_err *err)
 {
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     Strongroom__KeyCopy copy = STRONGROOM__KEY_COPY__INIT;
     copy.id = location->id;
     copy.name = location->name;
     copy.target = config->name;
     copy.destroyed = destroyed;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION;
-    change.location = &copy;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(LOCATION, location, &copy);
     return commit(env, &change, err);
 }
 
@@ -86,12 +85,10 @@ int sr_key_location_record_empty(const struct sr_backup_env *env, struct sr_key_
                                  struct sr_err *err)
 {
     static char reason[] = "a listing of all versions shows no subject keys";
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     Strongroom__ErasureWiped wiped = STRONGROOM__ERASURE_WIPED__INIT;
     wiped.id = location->id;
     wiped.name = location->name;
     wiped.reason = reason;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED;
-    change.wiped = &wiped;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(WIPED, wiped, &wiped);
     return commit(env, &change, err);
 }

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "proto/command.h"
 #include "storage/state/backup/backups.h"
 
 /* A server may need one pass to hide an object, and another to remove the hidden version. */
@@ -82,11 +83,9 @@ static bool has_reached(const struct round *round, uint64_t index, int64_t revis
 static int catch_up(const struct round *round, struct sr_err *err)
 {
     const struct sr_backup_env *env = &round->uploader->context->env;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRenew no_op = STRONGROOM__BACKUP_RENEW__INIT;
     no_op.number = UINT64_MAX;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
-    change.renew = &no_op;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(RENEW, renew, &no_op);
     return env->change(env->arg, &change) == SR_API_BACKUP_CLAIM_LOST
                ? SR_OK
                : sr_err_set(err, SR_AGAIN, "this member is lagging");
@@ -259,9 +258,8 @@ static int purge_versions(struct round *round, struct sr_target *target, struct 
                    round->desired.lineage);
     SR_TRY(sr_target_clean(target, prefix, 0, NULL, err));
     for (int pass = 0; pass <= PURGE_PASSES_MAX; pass++) {
-        if (list_versions(round, target, err) != SR_OK) {
-            return sr_err_prefix(err, "failed to verify that the old keys are deleted");
-        }
+        SR_TRY_PREFIX(list_versions(round, target, err), err,
+                      "failed to verify that the old keys are deleted");
         if (target == round->key_target) {
             SR_TRY(check_list(round, err));
         }
@@ -438,7 +436,6 @@ static void report(const struct round *round, struct sr_err problem)
     SR_SHARED const Strongroom__ErasureState *now = sr_store_erasure(context->store);
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, uploader->config->name);
     Strongroom__ErasureTarget target = *known;
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     if (problem.status == SR_OK && round->erasure_state->erasures >= known->destroyed) {
         target.destroyed = round->erasure_state->erasures;
         target.confirmed = round->holders.on_members;
@@ -457,8 +454,7 @@ static void report(const struct round *round, struct sr_err problem)
     }
     target.name = uploader->config->name;
     target.error = problem.text;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET;
-    change.target = &target;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(TARGET, target, &target);
     bool error_changed = strcmp(target.error, known->error) != 0;
     if (error_changed && problem.status != SR_OK) {
         sr_log(SR_LOG_WARN, "erasure", "failed to destroy subject keys at a target",

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/owner_lookup.h"
+#include "proto/command.h"
 #include "proto/lineage.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
@@ -124,7 +125,6 @@ static void report(struct sr_ownership *task, const Strongroom__BackupCatalog *c
                    const struct sr_owner *owner, bool is_live)
 {
     const struct sr_backup_env *env = &task->context->env;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRelated next = STRONGROOM__BACKUP_RELATED__INIT;
     const Strongroom__BackupRelated *known =
         sr_backup_related(catalog, task->config->name, owner->current.cluster_id);
@@ -146,8 +146,7 @@ static void report(struct sr_ownership *task, const Strongroom__BackupCatalog *c
     next.was_live = task->watch.was_live;
     next.error = error;
     next.handled = next.requests = rejects ? next.requests : 0;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED;
-    change.report_related = &next;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(REPORT_RELATED, report_related, &next);
     (void)env->change(env->arg, &change); /* a later step retries */
 }
 

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/erasure/subject_keys.h"
+#include "proto/command.h"
 #include "storage/backup/owner.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/state/backup/related.h"
@@ -154,7 +155,6 @@ static int adopt(struct sr_related_task *task, const Strongroom__BackupCatalog *
 static bool report(const struct sr_related_task *task, Strongroom__BackupRelated *next)
 {
     const struct sr_backup_context *context = task->context;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     const Strongroom__BackupRelated *known =
         sr_backup_related(catalog, next->target, next->cluster_id);
@@ -166,8 +166,7 @@ static bool report(const struct sr_related_task *task, Strongroom__BackupRelated
                "target=%s cluster=%016" PRIx64 " reason=\"%s\"", next->target, next->cluster_id,
                next->error);
     }
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED;
-    change.report_related = next;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(REPORT_RELATED, report_related, next);
     return is_known || context->env.change(context->env.arg, &change) == SR_API_NONE;
 }
 
@@ -207,7 +206,6 @@ static bool review(struct sr_related_task *task, const Strongroom__BackupCatalog
 static bool add(const struct sr_backup_context *context, const Strongroom__BackupCatalog *catalog,
                 char *target, uint64_t cluster_id, bool is_predecessor)
 {
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRelated related = STRONGROOM__BACKUP_RELATED__INIT;
     const Strongroom__BackupRelated *known = sr_backup_related(catalog, target, cluster_id);
     if (cluster_id == 0 || cluster_id == context->cluster_id ||
@@ -219,8 +217,7 @@ static bool add(const struct sr_backup_context *context, const Strongroom__Backu
     related.cluster_id = cluster_id;
     related.is_predecessor = is_predecessor;
     related.backups = known != NULL ? known->backups : 0;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED;
-    change.report_related = &related;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(REPORT_RELATED, report_related, &related);
     enum sr_api_error error = context->env.change(context->env.arg, &change);
     return error == SR_API_NONE || (is_predecessor && error == SR_API_BACKUP_CATALOG_FULL);
 }

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
+#include "proto/command.h"
 
 #define RESULT_BYTES_MAX ((size_t)64 * 1024)
 /* How far the clock of the tester may be ahead of ours. */
@@ -33,15 +34,10 @@ static bool is_final_error(enum sr_api_error error)
 bool restore_test_publish(struct restore_test_job *job,
                           const Strongroom__BackupRestoreTest *outcome)
 {
-    union {
-        const Strongroom__BackupRestoreTest *in;
-        Strongroom__BackupRestoreTest *out;
-    } cast = {.in = outcome}; /* protobuf-c has no const fields, but packing does not modify them */
     const struct sr_restore_tests *tests = job->tests;
     enum sr_api_error error = SR_API_STOPPED;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
-    change.restore_test = cast.out;
+    Strongroom__BackupChange change =
+        SR_BACKUP_CHANGE(RESTORE_TEST, restore_test, sr_unconst(outcome));
     for (unsigned i = 0; i < ATTEMPTS_MAX && !atomic_load(&tests->worker.is_stopping); i++) {
         error = tests->options.env.change(tests->options.env.arg, &change);
         if (error == SR_API_NONE || is_final_error(error)) {
