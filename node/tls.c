@@ -110,8 +110,8 @@ static void put_field(struct sr_buf *text, const char *name, const char *value)
 static void audit_bundle(void *node, enum sr_port port, const struct sr_tls_bundle *bundle)
 {
     Strongroom__V1__TlsPort what = STRONGROOM__V1__TLS_PORT__INIT;
-    struct sr_buf text = {0};
-    struct sr_arena arena;
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SIZE_MAX / 2);
     sr_tls_bundle_describe(bundle, &arena, &what);
     put_field(&text, "port=", sr_port_name(port));
@@ -124,8 +124,6 @@ static void audit_bundle(void *node, enum sr_port port, const struct sr_tls_bund
     }
     sr_buf_append(&text, "", 1);
     sr_node_audit(node, "node.certificates", (const char *)text.data);
-    sr_buf_close(&text);
-    sr_arena_close(&arena);
 }
 
 void sr_node_watch_tls(struct sr_node *node)

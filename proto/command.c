@@ -144,12 +144,10 @@ bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member)
     if (sr_put_command_unpack(packed, &put)) {
         return true;
     }
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     const Strongroom__Command *command = sr_command_unpack(&arena, packed, &(struct sr_err){0});
-    bool is_allowed = command != NULL && allows_standby(command, member);
-    sr_arena_close(&arena);
-    return is_allowed;
+    return command != NULL && allows_standby(command, member);
 }
 
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out)

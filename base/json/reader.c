@@ -81,14 +81,13 @@ static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tre
     if (end - begin < sizeof(PLACEHOLDER_TEXT)) {
         return; /* it is an exponent */
     }
-    struct sr_buf copy = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf copy = {0};
     sr_buf_append(&copy, text.data, text.size);
     sr_check(copy.data != NULL);
     memset(copy.data + begin, ' ', end - begin);
     memcpy(copy.data + begin + 1, PLACEHOLDER_TEXT, sizeof(PLACEHOLDER_TEXT) - 1);
     tree->large = (struct sr_bytes){text.data + begin, end - begin};
     tree->root = load_tree((struct sr_bytes){copy.data, copy.size}, error);
-    sr_buf_wipe(&copy);
 }
 
 static const char *reason_of(const json_error_t *error)

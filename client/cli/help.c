@@ -42,7 +42,7 @@ static void write_usage(FILE *out, const struct command *command, help_writer *w
 
 static void write_lines(FILE *out, const char *text, help_writer *write)
 {
-    char *copy = sr_strdup(text);
+    SR_AUTO_PTR(sr_free) char *copy = sr_strdup(text);
     for (char *rest = copy; rest != NULL && *rest != 0;) {
         char *line = strsep(&rest, "\n");
         const char *term = strsep(&line, "\t");
@@ -53,7 +53,6 @@ static void write_lines(FILE *out, const char *text, help_writer *write)
                   term + strspn(term, " "));
         }
     }
-    sr_free(copy);
 }
 
 static void write_commands(FILE *out, const struct command *group, help_writer *write)

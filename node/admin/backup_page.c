@@ -224,7 +224,7 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
 static void put_series(struct sr_buf *page, const char *name, const char *target, enum scope scope,
                        const char *reason, double value)
 {
-    struct sr_buf labels = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
     sr_labels_add(&labels, "target", target);
     if (scope != TARGET) {
         sr_labels_add(&labels, "type", scope == FULL ? "full" : "incremental");
@@ -233,7 +233,6 @@ static void put_series(struct sr_buf *page, const char *name, const char *target
         sr_labels_add(&labels, "reason", reason);
     }
     sr_exposition_real(page, name, (const char *)labels.data, value);
-    sr_buf_close(&labels);
 }
 
 /* Writes the series of metric @k for one target. A negative value has no series. */

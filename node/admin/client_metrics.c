@@ -43,11 +43,10 @@ static void put_codes(const struct sr_rpc_method_metrics *method, const char *pa
         if (count == 0 && code != SR_GRPC_OK) {
             continue;
         }
-        struct sr_buf labels = {0};
+        SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
         sr_labels_add(&labels, "method", path);
         sr_labels_add(&labels, "code", code_names[code]);
         sr_exposition_integer(page, CALLS, (const char *)labels.data, (long long)count);
-        sr_buf_close(&labels);
     }
 }
 
@@ -77,14 +76,13 @@ static void put_grpc_server(const struct sr_rpc_metrics *metrics, const char *na
             if (by_code ? count == 0 && code != SR_GRPC_OK : code + 1 < SR_RPC_CODES) {
                 continue;
             }
-            struct sr_buf labels = {0};
+            SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
             add_grpc_labels(&labels, path, streams > 0);
             if (by_code) {
                 sr_labels_add(&labels, "grpc_code", code_names[code]);
             }
             count = by_code ? count : streams > 0 ? streams : sum;
             sr_exposition_integer(page, name, (const char *)labels.data, (long long)count);
-            sr_buf_close(&labels);
         }
     }
 }

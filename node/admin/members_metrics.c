@@ -58,13 +58,12 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
         }
         char id[17];
         (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)member->id);
-        struct sr_buf labels = {0};
+        SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
         sr_labels_add(&labels, "member", member->name);
         sr_labels_add(&labels, "id", id);
         sr_labels_add(&labels, "zone", member->zone);
         sr_exposition_integer(page, name, (const char *)labels.data,
                               value_of(view, progress, column));
-        sr_buf_close(&labels);
     }
 }
 
@@ -79,12 +78,11 @@ static void put_standby_lags(const struct sr_admin_members *view, struct sr_buf 
         const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
         if (member->standby && progress != NULL &&
             view->progress_age_ms <= SR_PROGRESS_AGE_MS_MAX) {
-            struct sr_buf labels = {0};
+            SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
             sr_labels_add(&labels, "member", member->name);
             sr_labels_add(&labels, "region", member->region);
             sr_exposition_real(page, "standby_lag_seconds", (const char *)labels.data,
                                (double)progress->lag_ms / 1000);
-            sr_buf_close(&labels);
         }
     }
 }

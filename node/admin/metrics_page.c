@@ -72,12 +72,11 @@ static void put_validity(struct sr_buf *page, const char *name,
                                      : "Expiration time of a certificate or revocation list.",
                          SR_FAMILY_GAUGE);
     for (size_t i = 0; i < count; i++) {
-        struct sr_buf labels = {0};
+        SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
         sr_labels_add(&labels, "port", expiries[i].port);
         sr_labels_add(&labels, "certificate", expiries[i].kind);
         sr_exposition_integer(page, name, (const char *)labels.data,
                               is_lifetime ? expiries[i].lifetime_s : expiries[i].expires_s);
-        sr_buf_close(&labels);
     }
 }
 

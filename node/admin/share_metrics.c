@@ -30,11 +30,10 @@ static void put_series(const struct sr_shares *shares, const char *name, share_v
         for (enum sr_resource resource = 0; resource < SR_RESOURCES; resource++) {
             double value = value_of(shares->list[i], resource);
             if (value > 0) {
-                struct sr_buf labels = {0};
+                SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
                 sr_labels_add(&labels, "identity", shares->list[i]->name);
                 sr_labels_add(&labels, "resource", sr_resource_name(resource));
                 sr_exposition_real(page, name, (const char *)labels.data, value);
-                sr_buf_close(&labels);
             }
         }
     }

@@ -40,12 +40,11 @@ int sr_prefix_find_signer(struct sr_target *target, const struct sr_object_parts
                           const Strongroom__BackupCatalog *catalog, const char *target_name,
                           enum sr_signer *ret, struct sr_err *err)
 {
-    struct sr_manifest *manifest = NULL;
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     int status = sr_prefix_read_own(target, parts, catalog, target_name, &manifest, err);
     *ret = status == SR_NOT_FOUND ? SR_SIGNER_NONE
            : manifest != NULL     ? SR_SIGNER_SELF
                                   : SR_SIGNER_FOREIGN;
-    sr_manifest_free(manifest);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
@@ -107,7 +106,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
     char name[SR_OBJECT_NAME_BYTES_MAX];
     Strongroom__RestoreTestResult *result = NULL;
     struct sr_err ignored = {0};
-    uint8_t *data = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
     size_t size = 0;
     size_t count = list_tester_keys(catalog, context, keys);
     sr_test_result_name(parts->cluster_id, parts->sequence, name);
@@ -116,7 +115,6 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
         sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
                             &ignored) == SR_OK;
     strongroom__restore_test_result__free_unpacked(result, NULL);
-    sr_free(data);
     return is_own;
 }
 

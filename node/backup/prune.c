@@ -113,7 +113,7 @@ static void remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_tar
 {
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    struct batch *batch = sr_zalloc(sizeof(*batch));
+    SR_AUTO_PTR(sr_free) struct batch *batch = sr_zalloc(sizeof(*batch));
     batch->prune = prune;
     sr_object_prefix(prune->prefix_id, kind, prefix);
     do {
@@ -124,7 +124,6 @@ static void remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_tar
         }
     } while (batch->count == BATCH_MAX && !prune->is_denied &&
              !atomic_load(&prune->job->context->stopping));
-    sr_free(batch);
 }
 
 /* Add a backup to the batch. Its archive and its manifest are listed next to each other, and count
@@ -338,7 +337,7 @@ static size_t last_tested(const struct prune *prune)
 /* Removes the expired backups from the catalog. Returns false if nothing is to be deleted. */
 static bool propose_prune(const struct prune *prune)
 {
-    uint64_t *sequences = sr_alloc((prune->count + 1) * sizeof(*sequences));
+    SR_AUTO_PTR(sr_free) uint64_t *sequences = sr_alloc((prune->count + 1) * sizeof(*sequences));
     Strongroom__BackupPrune request = STRONGROOM__BACKUP_PRUNE__INIT;
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(PRUNE, prune, &request);
     request.target = prune->job->config->name;
@@ -361,7 +360,6 @@ static bool propose_prune(const struct prune *prune)
         sr_log(SR_LOG_INFO, "backup", "backups pruned", "target=%s full=%zu incremental=%" PRIu64,
                prune->job->config->name, request.n_sequence, request.incremental_objects);
     }
-    sr_free(sequences);
     return any && error == SR_API_NONE;
 }
 

@@ -32,7 +32,8 @@ static long number_of(enum period period, uint64_t time_ms)
  * @chosen: for each backup, whether it is in the subsequence. */
 static void choose_dates(const struct sr_retained *list, size_t count, bool *chosen)
 {
-    size_t *length = sr_calloc(count, sizeof(*length));
+    SR_AUTO_PTR(sr_free) size_t *length = sr_calloc(count, sizeof(*length));
+    SR_AUTO_PTR(sr_free)
     size_t *before = sr_calloc(count, sizeof(*before)); /* index + 1; 0: none */
     size_t last = 0;
     for (size_t i = 0; i < count; i++) {
@@ -47,14 +48,12 @@ static void choose_dates(const struct sr_retained *list, size_t count, bool *cho
     for (size_t at = last + 1; at > 0; at = before[at - 1]) {
         chosen[at - 1] = true;
     }
-    sr_free(length);
-    sr_free(before);
 }
 
 /* Sets time_ms. A date outside the subsequence is clamped between its neighbors in it. */
 static void correct_times(struct sr_retained *list, size_t count)
 {
-    bool *chosen = sr_calloc(count + 1, sizeof(*chosen));
+    SR_AUTO_PTR(sr_free) bool *chosen = sr_calloc(count + 1, sizeof(*chosen));
     uint64_t min_ms = 0;
     uint64_t max_ms = UINT64_MAX;
     if (count > 0) {
@@ -68,7 +67,6 @@ static void correct_times(struct sr_retained *list, size_t count)
         max_ms = chosen[i - 1] ? list[i - 1].started_ms : max_ms;
         list[i - 1].time_ms = list[i - 1].time_ms < max_ms ? list[i - 1].time_ms : max_ms;
     }
-    sr_free(chosen);
 }
 
 /* ---- Rules ---- */
@@ -201,7 +199,7 @@ static void keep_calendar(const struct sr_config_backup *config, struct sr_retai
 static void keep_despite_skew(const struct sr_config_backup *config, struct sr_retained *list,
                               size_t count, uint64_t now_ms)
 {
-    struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
+    SR_AUTO_PTR(sr_free) struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
     size_t past_count = 0;
     for (; past_count < count && list[past_count].time_ms / DAY_MS <= now_ms / DAY_MS;
          past_count++) {
@@ -214,7 +212,6 @@ static void keep_despite_skew(const struct sr_config_backup *config, struct sr_r
         kept += past[i].keep && !list[i].keep ? 1 : 0;
         list[i].keep = past[i].keep;
     }
-    sr_free(past);
 }
 
 size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_retained *list,

@@ -39,7 +39,7 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
     SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
-    struct sr_buf prune_record = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf prune_record = {0};
     struct sr_err err = {0};
     if (state->policy->enabled &&
         (state->expired == 0 || state->expired_by != self || is_single_member(store))) {
@@ -60,5 +60,4 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
         (void)sr_proposer_propose(proposer, SR_COMMAND(AUDIT, audit, &change), config->name,
                                   TIMEOUT_MS);
     }
-    sr_buf_close(&prune_record);
 }

@@ -26,11 +26,11 @@ static enum sr_api_error propose_secret(const struct sr_controller_env *env,
                                         ProtobufCBinaryData *slot)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    SR_AUTO_WIPE(packed);
     sr_backup_secret_pack(secret, packed);
     *slot = (ProtobufCBinaryData){sizeof(packed), packed};
     enum sr_api_error error = env->backup(env->arg, change);
     *slot = (ProtobufCBinaryData){0};
-    sr_secret_wipe(packed, sizeof(packed));
     return error;
 }
 
@@ -79,13 +79,12 @@ static bool are_removals_committed(const struct sr_controller_env *env,
 static enum sr_api_error propose_rotation(const struct sr_controller_options *options,
                                           Strongroom__BackupRotateSecret *wanted)
 {
-    struct sr_backup_secret *secret = NULL;
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(ROTATE_SECRET, rotate_secret, wanted);
     if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(&options->env, secret, &change, &wanted->secret);
     }
-    sr_backup_secret_free(secret);
     return error;
 }
 

@@ -38,11 +38,11 @@ static void inherit(const struct sr_controller_loop_options *node)
 {
     Strongroom__ErasureConfigure wanted = STRONGROOM__ERASURE_CONFIGURE__INIT;
     uint8_t random[SR_KEY_BYTES];
+    SR_AUTO_WIPE(random);
     sr_random_bytes(random, sizeof(random));
     wanted.random = (ProtobufCBinaryData){sizeof(random), random};
     Strongroom__ErasureChange change = SR_ERASURE_CHANGE(CONFIGURE, configure, &wanted);
     (void)propose(node, &change); /* retried in the next round on failure */
-    sr_secret_wipe(random, sizeof(random));
 }
 
 /* Returns where an erased key may still be recoverable from, or NULL. */
@@ -141,6 +141,7 @@ static void expire(const struct sr_controller_loop_options *node,
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
     uint8_t random[SR_KEY_BYTES];
+    SR_AUTO_WIPE(random);
     unsigned left = DESTRUCTIONS_PER_ROUND;
     destroy.reason = reason;
     destroy.random = (ProtobufCBinaryData){sizeof(random), random};
@@ -153,7 +154,6 @@ static void expire(const struct sr_controller_loop_options *node,
             left = propose(node, &change) == SR_API_NONE ? left - 1 : 0;
         }
     }
-    sr_secret_wipe(random, sizeof(random));
 }
 
 void sr_erasure_task_tick(struct sr_erasure_task *task,

@@ -50,7 +50,7 @@ static void derive_ids(struct sr_config *config)
     const struct sr_config_member *sorted[SR_MEMBERS_MAX];
     unsigned count = config->cluster.members_count;
     sr_check(count <= SR_MEMBERS_MAX);
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     for (unsigned i = 0; i < count; i++) {
         struct sr_config_member *member = &config->cluster.members[i];
         sorted[i] = member;
@@ -70,7 +70,6 @@ static void derive_ids(struct sr_config *config)
         }
     }
     config->cluster.id = id_of(&text);
-    sr_buf_close(&text);
 }
 
 /* ---- Loading ---- */

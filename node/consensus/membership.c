@@ -311,13 +311,12 @@ static void read_batch(struct sr_consensus *consensus, struct sr_bytes data)
         return;
     }
     while (sr_batch_next(&batch, &packed)) {
-        struct sr_arena arena;
+        SR_AUTO(sr_arena_close) struct sr_arena arena;
         sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
         const Strongroom__Command *command = sr_command_unpack(&arena, packed, NULL);
         if (command != NULL && command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER) {
             learn_from_change(consensus, command->cluster);
         }
-        sr_arena_close(&arena);
     }
 }
 
@@ -326,7 +325,7 @@ static void read_batch(struct sr_consensus *consensus, struct sr_bytes data)
  * applied only once there is a leader, and electing one may require those members' votes. */
 static void learn_from_log(struct sr_consensus *consensus)
 {
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     struct sr_err err = {0};
     uint64_t index = sr_store_applied_index(consensus->options.store) + 1;
     for (; index <= consensus->options.log_state.last_index; index++) {
@@ -340,7 +339,6 @@ static void learn_from_log(struct sr_consensus *consensus)
             read_batch(consensus, entry.data);
         }
     }
-    sr_buf_close(&scratch);
 }
 
 void sr_consensus_membership_complete(struct sr_consensus *consensus)

@@ -80,13 +80,12 @@ static uint64_t date_of(const struct sr_raftlog_entry *entry)
         return 0;
     }
     while (sr_batch_next(&batch, &packed)) {
-        struct sr_arena arena;
+        SR_AUTO(sr_arena_close) struct sr_arena arena;
         sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
         const Strongroom__Command *command = sr_command_unpack(&arena, packed, NULL);
         if (command != NULL && command->wall_ms > date) {
             date = command->wall_ms;
         }
-        sr_arena_close(&arena);
     }
     return date;
 }

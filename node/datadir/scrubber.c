@@ -51,7 +51,7 @@ static void warm_up(struct sr_scrubber *scrubber)
         return;
     }
     if (fstat(fd, &file) == 0 && (uint64_t)file.st_size < sr_budgets_memory() / 4) {
-        void *piece = sr_alloc(BATCH_BYTES_MAX);
+        SR_AUTO_PTR(sr_free) void *piece = sr_alloc(BATCH_BYTES_MAX);
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* the kernel must not read faster */
         uint64_t next_ns = 0;
         for (off_t at = 0; at < file.st_size && sr_worker_sleep_until(&scrubber->worker, next_ns);
@@ -62,7 +62,6 @@ static void warm_up(struct sr_scrubber *scrubber)
                 break;
             }
         }
-        sr_free(piece);
     }
     close(fd);
 }

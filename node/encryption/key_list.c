@@ -105,7 +105,7 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
     uint64_t uses_max = kind == SR_DATA_KEY
                             ? apply_jitter(rotation, config->policy.encryption.data_key_max_uses)
                             : config->policy.encryption.backup_secret_max_uses;
-    struct sr_key_list *list = sr_alloc(sizeof(*list));
+    SR_AUTO_PTR(sr_free) struct sr_key_list *list = sr_alloc(sizeof(*list));
     bool is_due = false;
     list->count = 0;
     (kind == SR_BACKUP_SECRET_KEY ? list_backup_secrets : list_keyring)(rotation, list);
@@ -114,7 +114,6 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
         is_due |= key->kind == kind && ((key->due_ms != 0 && key->due_ms <= now_ms) ||
                                         (uses_max != 0 && key->uses >= uses_max));
     }
-    sr_free(list);
     return is_due;
 }
 

@@ -30,11 +30,10 @@ int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_k
 
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
 {
-    struct sr_master_keys *master_keys = NULL;
+    SR_AUTO_PTR(sr_master_keys_free) struct sr_master_keys *master_keys = NULL;
     pthread_mutex_lock(&rotation->rotate_mutex);
     int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
     pthread_mutex_unlock(&rotation->rotate_mutex);
-    sr_master_keys_free(master_keys);
     return status;
 }
 

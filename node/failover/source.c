@@ -30,7 +30,7 @@ static void pack_batch(Strongroom__Lineage *lineage, ProtobufCBinaryData client,
                        struct sr_buf *batch)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTION, promotion, lineage);
     change.forced = promotion->forced || promotion->approved_by[0] != 0;
     Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
@@ -40,7 +40,6 @@ static void pack_batch(Strongroom__Lineage *lineage, ProtobufCBinaryData client,
     sr_message_append(&packed, &command.base);
     sr_batch_begin(batch, promotion->term, promotion->time_ms);
     sr_batch_add(batch, packed.data, packed.size);
-    sr_buf_close(&packed);
 }
 
 int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Lineage *lineage,
@@ -87,7 +86,7 @@ static int find_promotion(const struct sr_failover_storage *storage, Strongroom_
                           struct sr_err *err)
 {
     const struct sr_raftlog_state *state = storage->log_state;
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf scratch = {0};
     int status = SR_OK;
     *ret = NULL;
     for (uint64_t index = state->last_index;
@@ -98,7 +97,6 @@ static int find_promotion(const struct sr_failover_storage *storage, Strongroom_
         status = sr_raftlog_read(storage->log, index, &scratch, &entry, err);
         *ret = status == SR_OK ? lineage_in(&entry, index) : NULL;
     }
-    sr_buf_wipe(&scratch);
     return status;
 }
 

@@ -14,14 +14,13 @@ static struct sr_statement statement_of(enum sr_statement_kind kind, uint64_t cl
                                         uint64_t member_id, const ProtobufCMessage *message)
 {
     struct sr_statement statement = {.kind = kind};
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     sr_buf_append(&text, LABEL, sizeof(LABEL));
     sr_buf_append_u8(&text, (uint8_t)kind);
     sr_buf_append_u64(&text, cluster_id);
     sr_buf_append_u64(&text, member_id);
     sr_message_append(&text, message);
     sr_check(sr_sha256((struct sr_bytes){text.data, text.size}, statement.digest, NULL) == SR_OK);
-    sr_buf_close(&text);
     return statement;
 }
 

@@ -438,7 +438,7 @@ static void wait_for_sockets(const struct relay *relay)
 int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err)
 {
     struct relay relay = {.blocking = blocking, .fd = fd};
-    SR_AUTO_WIPE(relay);
+    SR_AUTO_WIPE(relay); /* the buffers hold records and passwords */
     while (!relay.has_ended) {
         relay.has_moved = false;
         relay.plain_events = relay.tls_events = 0;
@@ -449,6 +449,5 @@ int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err)
             wait_for_sockets(&relay);
         }
     }
-    /* the buffers held records and passwords */
     return SR_OK;
 }

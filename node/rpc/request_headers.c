@@ -185,10 +185,9 @@ static void parse_correlation_id(struct rpc_call *call, struct sr_bytes value)
 static void attribute_base64(struct rpc_call *call, enum sr_attribution_field field,
                              struct sr_bytes value)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     call->attribution_malformed |= !sr_base64_decode(value, &text) ||
                                    !attribute(call, field, (struct sr_bytes){text.data, text.size});
-    sr_buf_close(&text);
 }
 
 static void parse_on_behalf_of_bin(struct rpc_call *call, struct sr_bytes value)

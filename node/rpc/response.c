@@ -152,7 +152,7 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_
         rpc_web_fail(call, http_status, code, text);
         return;
     }
-    struct sr_buf encoded = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf encoded = {0};
     grpc_encode_message(&encoded, text);
     nghttp2_nv headers[] = {
         constant_header(":status", http_status), content_type_header(call),
@@ -160,7 +160,6 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_
         rpc_copied_header("grpc-message", (struct sr_bytes){encoded.data, encoded.size})};
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
                                                          headers, encoded.size == 0 ? 3 : 4, NULL));
-    sr_buf_close(&encoded);
 }
 
 void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const char *text)

@@ -290,7 +290,6 @@ int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data,
 {
     uint64_t number = check->info.chunks;
     SR_TRY(check_chunk(check, data, err));
-
     return sr_snapshot_content_add(check->info.content, number, data, err);
 }
 

@@ -64,7 +64,6 @@ static int get_all(struct sr_archive_reader *reader, uint8_t *out, size_t size, 
 {
     size_t got = 0;
     SR_TRY(get(reader, out, size, &got, err));
-
     return got < size ? truncated(err) : SR_OK;
 }
 
@@ -75,7 +74,6 @@ static int read_header(struct sr_archive_reader *reader, struct sr_buf *packed, 
     uint32_t wrapped_size = 0;
     SR_TRY(get_all(reader, sr_buf_extend(packed, SR_ARCHIVE_HEADER_BYTES), SR_ARCHIVE_HEADER_BYTES,
                    err));
-
     SR_TRY(sr_archive_header_unpack(packed->data, &reader->header, &wrapped_size, err));
     return get_all(reader, sr_buf_extend(packed, wrapped_size), wrapped_size, err);
 }
@@ -89,7 +87,6 @@ static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive
     uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
     SR_AUTO_SECRET_FREE(archive_key, SR_KEY_BYTES);
     SR_TRY(keys->unwrap(keys->arg, wrapped, context, archive_key, err));
-
     return sr_archive_cipher_init(&reader->cipher, archive_key,
                                   (struct sr_bytes){packed->data, packed->size}, err);
 }

@@ -145,10 +145,9 @@ static int put_chunk(void *arg, const struct sr_snapshot_chunk *chunk, struct sr
     struct writer *writer = arg;
     struct sr_bytes data = chunk->data;
     uint8_t size[4];
-    int status = sr_archive_check_hashed(&writer->check, chunk, err);
+    SR_TRY(sr_archive_check_hashed(&writer->check, chunk, err));
 
     sr_put_u32(size, (uint32_t)data.size);
-    SR_TRY(status);
     SR_TRY(compress(writer, size, sizeof(size), ZSTD_e_continue, err));
     return compress(writer, data.data, data.size, ZSTD_e_continue, err);
 }
@@ -198,7 +197,6 @@ static int next_chunk(void *arg, struct sr_snapshot_chunk *ret, struct sr_err *e
 static int write_stream(struct writer *writer, struct stream *stream, struct sr_err *err)
 {
     SR_TRY(sr_pipeline_run(&(struct sr_pipeline){next_chunk, stream, put_chunk, writer}, err));
-
     return end_archive(writer, err);
 }
 
@@ -208,7 +206,6 @@ static int write_content(struct stream *stream, struct sr_archive_header *header
                          struct sr_archive_info *ret, struct sr_err *err)
 {
     SR_TRY(writer_init(writer, options, sink, err));
-
     SR_TRY(begin_archive(writer, header, options->keys, err));
     SR_TRY(write_stream(writer, stream, err));
     SR_TRY(sr_archive_key_hashes(&writer->cipher, &writer->check.info, err));

@@ -222,7 +222,7 @@ static int walk_full(struct chain *chain, struct sr_err *err)
 /* Move the manifests on the chain to the front. Both parts keep their order. */
 static void partition(struct chain *chain)
 {
-    struct sr_manifest **others = sr_calloc(chain->count, sizeof(*others));
+    SR_AUTO_PTR(sr_free) struct sr_manifest **others = sr_calloc(chain->count, sizeof(*others));
     size_t kept = 0;
     size_t left = 0;
     for (size_t i = 0; i < chain->count; i++) {
@@ -234,7 +234,6 @@ static void partition(struct chain *chain)
     }
     memcpy(chain->list + kept, others, left * sizeof(*others));
     chain->result.count = kept;
-    sr_free(others);
 }
 
 int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_manifest_chain *ret,

@@ -51,7 +51,7 @@ int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
     sr_message_append(&payload, &body.base);
     SR_TRY(sr_signed_pack(LABEL, secret->signing_seed,
                           (struct sr_bytes){payload.data, payload.size}, &file, err));
-    /* another member may be storing the same version */
+    /* Another member may be storing the same version. */
     name_of((struct sr_owner_version){body.epoch, body.cluster_id, body.heartbeat}, name);
     return sr_target_put_bytes(target, name, file.data, file.size,
                                &(struct sr_target_put_options){.replace = true}, err);
@@ -139,7 +139,7 @@ int sr_owner_read(struct sr_target *target, struct sr_owner *ret, struct sr_err 
     int status = SR_NOT_FOUND; /* later heartbeats delete the listed version */
     for (unsigned i = 0; i < READ_ATTEMPTS && status == SR_NOT_FOUND; i++) {
         char name[SR_TARGET_NAME_MAX];
-        uint8_t *file = NULL;
+        SR_AUTO_PTR(sr_free) uint8_t *file = NULL;
         size_t size = 0;
         status = sr_owner_list(target, ret, err);
         SR_TRY(status);
@@ -151,7 +151,6 @@ int sr_owner_read(struct sr_target *target, struct sr_owner *ret, struct sr_err 
         if (status == SR_OK) {
             open_object((struct sr_bytes){file, size}, ret);
         }
-        sr_free(file);
     }
     return status == SR_LIMIT ? SR_OK : status;
 }

@@ -78,7 +78,7 @@ static void run_workers(struct pool *pool)
 {
     const struct sr_targets *targets = &pool->parallel->targets;
     size_t worker_count = targets->count < pool->count ? targets->count : pool->count;
-    struct worker *workers = sr_calloc(worker_count + 1, sizeof(*workers));
+    SR_AUTO_PTR(sr_free) struct worker *workers = sr_calloc(worker_count + 1, sizeof(*workers));
     size_t count = 0;
     for (size_t i = 0; i < worker_count; i++) {
         workers[i] = (struct worker){.pool = pool, .target = targets->list[i]};
@@ -93,7 +93,6 @@ static void run_workers(struct pool *pool)
     for (size_t i = 1; i <= count; i++) {
         sr_check(pthread_join(workers[i].thread, NULL) == 0);
     }
-    sr_free(workers);
 }
 
 int sr_parallel_run(const struct sr_parallel *parallel, size_t count, size_t *ret_failed,

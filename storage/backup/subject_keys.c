@@ -80,9 +80,8 @@ static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *
     size_t size = file->size;
     sr_random_bytes(key, sizeof(key));
     SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
-    int status = keys.wrap(keys.arg, key, sr_bytes_of(name), ret_wrapped, err);
+    SR_TRY(keys.wrap(keys.arg, key, sr_bytes_of(name), ret_wrapped, err));
     (void)sr_buf_extend(file, SR_AEAD_TAG_BYTES);
-    SR_TRY(status);
     return sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size, file->data,
                            err);
 }
@@ -95,7 +94,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     Strongroom__SubjectKeys body = STRONGROOM__SUBJECT_KEYS__INIT;
     uint8_t digest[SR_SHA256_BYTES];
     char object[SR_TARGET_NAME_MAX];
-    struct sr_buf payload = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     size_t ciphertext_size = file->size;
     SR_TRY(sr_sha256((struct sr_bytes){file->data, file->size}, digest, err));
     signers.manifest.kind = SR_ARCHIVE_FULL;
@@ -110,7 +109,6 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     int status = sr_signed_pack(LABEL, secret->signing_seed,
                                 (struct sr_bytes){payload.data, payload.size}, file, err);
     sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
-    sr_buf_close(&payload);
     return status;
 }
 

@@ -77,11 +77,11 @@ static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t sal
 static struct sr_aead *file_aead(const uint8_t *master_key, const uint8_t *salt)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     struct sr_aead *aead = NULL;
     if (hkdf(master_key, salt, SR_SALT_BYTES, "strongroom keyring", key)) {
         aead = sr_aead_new(key);
     }
-    sr_secret_wipe(key, sizeof(key));
     return aead;
 }
 
@@ -173,7 +173,7 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key
     sr_buf_extend(ret_file, size + SR_AEAD_TAG_BYTES);
 
     int status = SR_CRYPTO;
-    struct sr_aead *aead = file_aead(master_key, salt);
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = file_aead(master_key, salt);
     if (aead == NULL) {
         sr_err_set(err, SR_CRYPTO, "HKDF failed");
     } else {
@@ -181,7 +181,6 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key
             sr_aead_encrypt(aead, SR_DOMAIN_KEYRING, sr_aead_next_counter(aead), ret_file->data,
                             HEADER_BYTES, list, size, ret_file->data + HEADER_BYTES, err);
     }
-    sr_aead_free(aead);
     sr_secret_free(list, LIST_BYTES);
     return status;
 }

@@ -130,16 +130,16 @@ static void format(const char *word, struct sr_bytes data,
                    char ret_text[SR_RECOVERY_TEXT_CHARS_MAX])
 {
     uint8_t blob[BLOB_BYTES_MAX];
+    SR_AUTO_WIPE(blob);
     uint8_t digest[SR_SHA256_BYTES];
     char base64[BASE64_MAX + 1];
+    SR_AUTO_WIPE(base64);
     sr_check(data.size + CHECKSUM_BYTES <= sizeof(blob));
     sr_check(labeled_sha256(word, data, digest, NULL) == SR_OK);
     memcpy(blob, data.data, data.size);
     memcpy(blob + data.size, digest, CHECKSUM_BYTES);
     (void)EVP_EncodeBlock((unsigned char *)base64, blob, (int)(data.size + CHECKSUM_BYTES));
     (void)snprintf(ret_text, SR_RECOVERY_TEXT_CHARS_MAX, "%s %s", word, base64);
-    sr_secret_wipe(blob, sizeof(blob));
-    sr_secret_wipe(base64, sizeof(base64));
 }
 
 void sr_recovery_public_format(const struct sr_recovery_public *key,
@@ -173,7 +173,9 @@ static struct sr_bytes trimmed(const char *text, size_t size)
 static bool decode_base64(struct sr_bytes text, uint8_t *out, size_t size)
 {
     uint8_t padded[BASE64_MAX];
+    SR_AUTO_WIPE(padded);
     char again[BASE64_MAX + 1];
+    SR_AUTO_WIPE(again);
     size_t chars = (size + 2) / 3 * 4;
     bool ok = text.size == chars && chars <= sizeof(padded) &&
               EVP_DecodeBlock(padded, text.data, (int)chars) == (int)(chars / 4 * 3);
@@ -182,8 +184,6 @@ static bool decode_base64(struct sr_bytes text, uint8_t *out, size_t size)
         ok = memcmp(again, text.data, chars) == 0;
         memcpy(out, padded, size);
     }
-    sr_secret_wipe(padded, sizeof(padded));
-    sr_secret_wipe(again, sizeof(again));
     return ok;
 }
 

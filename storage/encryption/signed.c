@@ -95,11 +95,9 @@ static bool is_canonical(const Strongroom__SignedDocument *document, struct sr_b
     if (strongroom__signed_document__get_packed_size(document) != packed.size) {
         return false;
     }
-    uint8_t *again = sr_alloc(packed.size + 1);
+    SR_AUTO_PTR(sr_free) uint8_t *again = sr_alloc(packed.size + 1);
     (void)strongroom__signed_document__pack(document, again);
-    bool same = memcmp(again, packed.data, packed.size) == 0;
-    sr_free(again);
-    return same;
+    return memcmp(again, packed.data, packed.size) == 0;
 }
 
 static int check_document(const char *label, const Strongroom__SignedDocument *document,

@@ -128,6 +128,7 @@ void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpo
 {
     enum { INFO_AT = 4 + SR_KEY_BYTES + 1 };
     uint8_t input[INFO_AT + SR_KEY_BYTES];
+    SR_AUTO_WIPE(input);
     sr_check(info.size <= SR_KEY_BYTES);
     sr_put_u32(input, 1);
     memcpy(input + 4, key, SR_KEY_BYTES);
@@ -137,7 +138,6 @@ void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpo
     sr_check(sr_digest_begin(digest) && sr_digest_add(digest, input, INFO_AT + info.size) &&
              sr_digest_end(digest, ret_key));
     sr_digest_free(digest);
-    sr_secret_wipe(input, sizeof(input));
 }
 
 struct sr_subjects *sr_subjects_new(void)
@@ -234,6 +234,7 @@ uint32_t sr_subjects_erased_in(struct sr_subjects *table, const struct sr_subjec
                                uint32_t as_of)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     uint32_t epoch = 0;
     pthread_rwlock_rdlock(&table->lock);
     if (sr_subjects_find_locked(table, subject, NULL) == SR_SUBJECT_ERASED &&
@@ -242,7 +243,6 @@ uint32_t sr_subjects_erased_in(struct sr_subjects *table, const struct sr_subjec
         epoch = subject->epoch < row->subject.epoch ? row->subject.epoch : row->erased;
     }
     pthread_rwlock_unlock(&table->lock);
-    sr_secret_wipe(key, sizeof(key));
     return epoch;
 }
 
@@ -298,9 +298,8 @@ static bool append(struct sr_subjects *table, struct sr_subject_row *row)
 bool sr_subjects_add(struct sr_subjects *table, const struct sr_subject *subject)
 {
     struct sr_subject_row row = {.subject = *subject};
-    bool ok = sr_subjects_find(table, subject, row.key) != SR_SUBJECT_NEW || append(table, &row);
-    sr_secret_wipe(&row, sizeof(row));
-    return ok;
+    SR_AUTO_WIPE(row);
+    return sr_subjects_find(table, subject, row.key) != SR_SUBJECT_NEW || append(table, &row);
 }
 
 /* With the lock: makes @epoch current, and returns the buffer for its key. */
@@ -427,18 +426,17 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
 static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)
 {
     struct sr_subject_row row = {0};
+    SR_AUTO_WIPE(row);
     sr_read_copy(reader, row.subject.id, SR_SUBJECT_ID_BYTES);
     sr_read_copy(reader, row.key, SR_KEY_BYTES);
     row.subject.epoch = sr_read_u32(reader);
     row.erased = sr_read_u32(reader);
     const struct sr_subject_row *before = row_of(table, row.subject.id);
-    bool ok = !reader->failed && row.subject.epoch > 0 && row.subject.epoch <= table->point.epoch &&
-              row.erased <= table->point.epoch &&
-              (row.erased == 0 || row.erased > row.subject.epoch) &&
-              (before == NULL || (before->erased != 0 && before->erased <= row.subject.epoch)) &&
-              append(table, &row);
-    sr_secret_wipe(&row, sizeof(row));
-    return ok;
+    return !reader->failed && row.subject.epoch > 0 && row.subject.epoch <= table->point.epoch &&
+           row.erased <= table->point.epoch &&
+           (row.erased == 0 || row.erased > row.subject.epoch) &&
+           (before == NULL || (before->erased != 0 && before->erased <= row.subject.epoch)) &&
+           append(table, &row);
 }
 
 int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_bytes chunk,

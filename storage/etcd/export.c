@@ -182,8 +182,6 @@ static int write_after_keys(struct export *export, struct sr_err *err)
     SR_TRY(add_meta_number(export, "consistent_index", state->applied_index, err));
     if (compacted > 0) {
         SR_TRY(add_meta_revision(export, "finishedCompactRev", compacted, err));
-    }
-    if (compacted > 0) {
         SR_TRY(add_meta_revision(export, "scheduledCompactRev", compacted, err));
     }
     SR_TRY(add_meta_number(export, "term", state->term, err));

@@ -382,9 +382,10 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
 
 static int stage_trailer(struct importer *importer, struct sr_err *err)
 {
-    int status = importer->chunk.size > 0 ? stage_chunk(importer, err) : SR_OK;
+    if (importer->chunk.size > 0) {
+        SR_TRY(stage_chunk(importer, err));
+    }
     sr_snapshot_trailer_pack(&importer->position, &importer->chunk);
-    SR_TRY(status);
     return stage_chunk(importer, err);
 }
 

@@ -53,7 +53,7 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
 static int put_log(struct flush *flush, struct sr_err *err)
 {
     const struct sr_memtable_entry *entry = sr_memtable_log(flush->memtable, 0, 0);
-    struct sr_buf plain = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
     MDB_cursor *cursor;
     int status = mdb_cursor_open(flush->txn, flush->store->lmdb.log, &cursor);
 
@@ -66,7 +66,6 @@ static int put_log(struct flush *flush, struct sr_err *err)
         status = put_record(flush, cursor, entry, &plain, err);
     }
     mdb_cursor_close(cursor);
-    sr_buf_wipe(&plain);
     return status;
 }
 

@@ -123,13 +123,11 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
     struct sr_table_digests unused;
     SR_TRY(sr_meta_get_state(decryptor, txn, packed, sizeof(packed),
                              ret_digests != NULL ? ret_digests : &unused, err));
-
     SR_TRY(unpack_state(packed, ret_state, ret_compaction, ret_indexed, err));
     SR_TRY(read_leases_granted(decryptor, txn, &ret_state->leases_granted, err));
     SR_TRY(sr_audit_span_load(decryptor, txn, &ret_state->audit, err));
     struct sr_subject_file file = {0};
-    int status = sr_subject_file_find(decryptor, txn, &file, err);
+    SR_TRY(sr_subject_file_find(decryptor, txn, &file, err));
     ret_state->subjects = file.point;
-    SR_TRY(status);
     return read_clock(decryptor, txn, &ret_state->requests, err);
 }

@@ -88,7 +88,6 @@ static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, s
     struct batch *batch = arg;
     struct sr_version version;
     SR_TRY(visit_any(batch, key, value, err));
-
     SR_TRY(sr_idx_entry_decrypt(&batch->decryptor, batch->pages.txn, sr_lmdb_val(key),
                                 sr_lmdb_val(value), &version, err));
     batch->after.balance += digest_of(batch, &version, batch->after.indexed);

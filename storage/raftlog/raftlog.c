@@ -229,7 +229,7 @@ uint64_t sr_raftlog_stall_ms(const struct sr_raftlog *log)
  * updated. */
 static int drop_segments(struct sr_raftlog *log, size_t count, struct sr_err *err)
 {
-    uint64_t *numbers = sr_calloc(count, sizeof(*numbers));
+    SR_AUTO_PTR(sr_free) uint64_t *numbers = sr_calloc(count, sizeof(*numbers));
     uint64_t freed = 0;
     int status = SR_OK;
 
@@ -247,7 +247,6 @@ static int drop_segments(struct sr_raftlog *log, size_t count, struct sr_err *er
         status = sr_raftlog_unlink(log, name, err);
     }
     atomic_fetch_sub(&log->disk_bytes, freed);
-    sr_free(numbers);
     return status;
 }
 

@@ -34,7 +34,7 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
             sr_err_errno(err, SR_IO, errno, "reserve %llu bytes", (unsigned long long)size);
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
     }
-    struct sr_buf buffer = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf buffer = {0};
     const uint8_t *zeros = memset(sr_raftlog_aligned(&buffer, ZEROS_BYTES), 0, ZEROS_BYTES);
     int status = SR_OK;
     for (uint64_t at = 0; at < size && status == SR_OK; at += ZEROS_BYTES) {
@@ -44,7 +44,6 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
             (void)sr_clock_sleep(ZEROS_PAUSE_MS, NULL);
         }
     }
-    sr_buf_close(&buffer);
     return status;
 }
 

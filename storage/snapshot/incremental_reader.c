@@ -80,7 +80,6 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     struct sr_state state;
     int64_t indexed;
     SR_TRY(sr_state_read(&view->decryptor, view->txn, &state, &compaction, &indexed, NULL, err));
-
     SR_TRY(load_audit(reader, view, err));
     SR_TRY(sr_system_record_read(&sr_system_record_types[SR_SYSTEM_USERS], &view->decryptor,
                                  view->txn, &reader->users_record, NULL, err));

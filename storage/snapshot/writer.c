@@ -213,7 +213,6 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
 static int put_header(struct sr_snapshot_writer *writer, struct sr_bytes data, struct sr_err *err)
 {
     SR_TRY(use_header(writer, data, err));
-
     SR_TRY(sr_snapshot_id(data, writer->position.id, err));
     writer->store->apply.requests = writer->point.state.requests;
     sr_requests_start(writer->store);

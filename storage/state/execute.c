@@ -47,9 +47,8 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
     if (*ret_error != SR_API_NONE) {
         return SR_OK;
     }
-    int status = sr_cost_put(change->cost, request, err);
+    SR_TRY(sr_cost_put(change->cost, request, err));
     *ret_error = sr_cost_error(change->cost);
-    SR_TRY(status);
     return *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err) : SR_OK;
 }
 
@@ -62,9 +61,8 @@ static int apply_delete(struct sr_change *change, const Etcdserverpb__DeleteRang
     }
     const struct sr_interval keys = {sr_bytes_from(request->key),
                                      sr_bytes_from(request->range_end)};
-    int status = sr_cost_delete(change->cost, &keys, request->prev_kv, err);
+    SR_TRY(sr_cost_delete(change->cost, &keys, request->prev_kv, err));
     *ret_error = sr_cost_error(change->cost);
-    SR_TRY(status);
     return *ret_error == SR_API_NONE ? sr_change_delete_range(change, request, reply, err) : SR_OK;
 }
 

@@ -220,17 +220,16 @@ static int from_web_identity(struct exchange *exchange, const char *token_file,
                           role == NULL ? "AWS_ROLE_ARN is not set"
                                        : "AWS_ENDPOINT_URL_STS must use HTTPS");
     }
-    int status = read_token(exchange, token_file, err);
+    SR_TRY(read_token(exchange, token_file, err));
     (void)snprintf(exchange->body, sizeof(exchange->body),
                    "Action=AssumeRoleWithWebIdentity&Version=2011-06-15");
-    SR_TRY(status);
     if (!(add_field(exchange, "RoleArn", role) &&
           add_field(exchange, "RoleSessionName", session != NULL ? session : "strongroom") &&
           add_field(exchange, "WebIdentityToken", exchange->token))) {
         return sr_err_set(err, SR_INVALID, "web identity: the request is too large");
     }
     SR_TRY(request(exchange, "POST", endpoint != NULL ? endpoint : regional, "/", err));
-    status =
+    int status =
         sr_s3_xml_read((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
                        on_element, ret, NULL);
     return status == SR_OK && ret->access_key[0] != 0 && ret->secret_key[0] != 0
@@ -252,13 +251,12 @@ static int from_container(struct exchange *exchange, const char *base, const cha
                           "container credentials: the URI must use HTTPS, a loopback address, or "
                           "the address of AWS's agent");
     }
-    int status = token_file != NULL ? read_token(exchange, token_file, err)
-                                    : set_token(exchange, token != NULL ? token : "", err);
+    SR_TRY(token_file != NULL ? read_token(exchange, token_file, err)
+                              : set_token(exchange, token != NULL ? token : "", err));
     if (*exchange->token != 0) {
         (void)snprintf(exchange->header, sizeof(exchange->header), "Authorization: %s",
                        exchange->token);
     }
-    SR_TRY(status);
     SR_TRY(request(exchange, "GET", base, path, err));
     return parse_response(exchange, ret, err);
 }
@@ -278,10 +276,9 @@ static int from_instance(struct exchange *exchange, struct sr_credentials *ret, 
                    ? status
                    : sr_err_set(err, SR_NOT_FOUND, "no instance metadata service responds");
     }
-    status = set_token(exchange, exchange->response, err);
+    SR_TRY(set_token(exchange, exchange->response, err));
     (void)snprintf(exchange->header, sizeof(exchange->header), "X-aws-ec2-metadata-token: %s",
                    exchange->token);
-    SR_TRY(status);
     SR_TRY(request(exchange, "GET", base, path, err));
     /* the response is the name of the role */
     size_t used = strlen(path);

@@ -94,7 +94,7 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
               sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     struct sr_s3 *s3 = sr_s3_of(target);
-    struct download *download = sr_zalloc(sizeof(*download));
+    SR_AUTO_PTR(sr_free) struct download *download = sr_zalloc(sizeof(*download));
     download->next = offset;
     download->end = size == 0 ? 0 : offset + size;
     download->to_end = size == 0;
@@ -116,7 +116,6 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
                             (unsigned long long)offset);
     }
     sr_s3_request_close(&download->request);
-    sr_free(download);
     return status;
 }
 

@@ -299,12 +299,11 @@ static int run_create_request(struct sr_s3_put *put, struct sr_s3_request *reque
 static char *upload_address(const struct sr_s3_put *put)
 {
     static const char name[] = "uploadId=";
-    struct sr_buf query = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf query = {0};
     sr_buf_append(&query, name, strlen(name));
     sr_s3_encode(&query, put->upload, false);
     sr_buf_append_u8(&query, 0);
     char *address = sr_s3_address(put->s3, put->base.name, (const char *)query.data);
-    sr_buf_close(&query);
     return address;
 }
 
@@ -367,7 +366,7 @@ static struct sr_buf list_parts(const struct sr_s3_put *put)
  * because the old object has the same name. */
 static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
 {
-    struct sr_buf parts = list_parts(put);
+    SR_AUTO(sr_buf_close) struct sr_buf parts = list_parts(put);
     struct sr_s3_request request = {.method = SR_HTTP_POST,
                                     .address = upload_address(put),
                                     .is_long_running = true,
@@ -384,7 +383,6 @@ static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
         sr_err_prefix(err, "complete an upload of %u parts", put->sent_count);
     }
     sr_s3_request_close(&request);
-    sr_buf_close(&parts);
     return status;
 }
 

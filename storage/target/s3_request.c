@@ -168,10 +168,9 @@ static void append(struct sr_s3_request *request, const char *line)
 
 void sr_s3_header(struct sr_s3_request *request, const char *name, const char *value)
 {
-    char *line = sr_alloc(strlen(name) + strlen(value) + 3);
+    SR_AUTO_PTR(sr_free) char *line = sr_alloc(strlen(name) + strlen(value) + 3);
     sprintf(line, "%s: %s", name, value);
     append(request, line);
-    sr_free(line);
 }
 
 static void add_token(struct sr_s3_request *request)

@@ -99,7 +99,7 @@ static void print_policy(const char *title, const json_t *policy)
 {
     const json_t *list = json_object_get(policy, "read_prefixes");
     size_t size = json_dumpb(list, NULL, 0, 0);
-    char *reads = sr_zalloc(size + 1);
+    SR_AUTO_PTR(sr_free) char *reads = sr_zalloc(size + 1);
     (void)json_dumpb(list, reads, size, 0);
     if (json_is_true(json_object_get(policy, "enabled"))) {
         output_result(NULL, "%s: enabled, retained for %g days, read prefixes %s\n", title,
@@ -107,7 +107,6 @@ static void print_policy(const char *title, const json_t *policy)
     } else {
         output_result(NULL, "%s: disabled\n", title);
     }
-    sr_free(reads);
 }
 
 /* ---- Signers ---- */

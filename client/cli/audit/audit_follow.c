@@ -41,9 +41,8 @@ static int load_cursor(struct follower *follower, struct sr_err *err)
     if (path == NULL || (access(path, F_OK) != 0 && errno == ENOENT)) {
         return SR_NOT_FOUND;
     }
-    int status = input_read(path, SR_AUDIT_LINK_CHARS, &text, err);
+    SR_TRY(input_read(path, SR_AUDIT_LINK_CHARS, &text, err));
     sr_buf_append_u8(&text, 0);
-    SR_TRY(status);
     if (!sr_audit_link_parse((const char *)text.data, &follower->at)) {
         return sr_err_set(err, SR_INVALID, "%s: not a cursor", path);
     }

@@ -103,7 +103,7 @@ void report_check_audit_coverage(struct report *report)
 /* Appends @option and @value, quoted for bash if necessary. */
 static void add_option(struct sr_buf *command, const char *option, const char *value)
 {
-    struct sr_buf word = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf word = {0};
     for (const char *at = value; *at != 0; at++) {
         char escape[5] = {*at};
         if ((uint8_t)*at > 127 || (!isalnum(*at) && strchr("/.,:_-", *at) == NULL)) {
@@ -116,7 +116,6 @@ static void add_option(struct sr_buf *command, const char *option, const char *v
     sr_buf_append(command, " $'", is_plain ? 1 : 3);
     sr_buf_append(command, word.data, word.size);
     sr_buf_append(command, "'", is_plain ? 0 : 1);
-    sr_buf_close(&word);
 }
 
 void report_add_audit_entries(struct report *report, enum report_topic topic)

@@ -94,11 +94,9 @@ static void print_field(const struct markup *markup, const char *const tags[2],
 
 static bool is_blank(json_t *value)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     format_value(value, &text);
-    bool is_empty = text.size == 0;
-    sr_buf_close(&text);
-    return is_empty;
+    return text.size == 0;
 }
 
 /* Removes the @columns that are blank in all @rows, and returns how many remain. */
@@ -148,33 +146,29 @@ static void print_html_rows(const json_t *rows, const char *const *columns, size
         }
     }
     for (size_t i = 0; i < json_array_size(rows) * count; i++) {
-        struct sr_buf cell = {0};
-        struct sr_buf escaped = {0};
+        SR_AUTO(sr_buf_close) struct sr_buf cell = {0};
+        SR_AUTO(sr_buf_close) struct sr_buf escaped = {0};
         format_value(json_object_get(json_array_get(rows, i / count), columns[i % count]), &cell);
         text_escape(text_of(&cell), false, &escaped);
         fputs(i % count == 0 ? "\n<tr>" : "", stdout);
         fputs(cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>", stdout);
         print_bytes(&html, text_of(&escaped));
-        sr_buf_close(&cell);
-        sr_buf_close(&escaped);
     }
     puts("\n</table></div>");
 }
 
 static void print_plain_rows(const json_t *rows, const char *const *columns, size_t count)
 {
-    struct output_table table = {0};
+    SR_AUTO(output_table_close) struct output_table table = {0};
     output_table_open(&table, columns, count);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         output_table_row(&table);
         for (size_t k = 0; k < count; k++) {
-            struct sr_buf cell = {0};
+            SR_AUTO(sr_buf_close) struct sr_buf cell = {0};
             format_value(json_object_get(json_array_get(rows, i), columns[k]), &cell);
             output_table_add(&table, k, text_of(&cell));
-            sr_buf_close(&cell);
         }
     }
-    output_table_close(&table);
 }
 
 static void print_table(const struct markup *markup, const json_t *table)

@@ -14,10 +14,9 @@ static const char *const result_names[REPORT_RESULT_COUNT] = {"ok", "ok", "unkno
 
 static json_t *escaped(const void *data, size_t size)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     text_escape((struct strongroom_bytes){data, size}, false, &text);
     json_t *value = json_stringn(text.size > 0 ? (const char *)text.data : "", text.size);
-    sr_buf_close(&text);
     return value;
 }
 

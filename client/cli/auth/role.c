@@ -50,7 +50,7 @@ static const char *const rule_names[] = {"?", "erase", "require-attribution"};
 
 static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind kind, bool revokes)
 {
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Authpb__Permission range = permission_from_args(ctx, &end);
     Strongroom__V1__Rule rule = STRONGROOM__V1__RULE__INIT;
     Strongroom__V1__RoleChangeRuleRequest request = STRONGROOM__V1__ROLE_CHANGE_RULE_REQUEST__INIT;
@@ -60,10 +60,8 @@ static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind k
     request.role = ctx->args[0];
     request.rule = &rule;
     request.revoke = revokes;
-    int code = auth_change(ctx, "/strongroom.v1.Auth/RoleChangeRule", &request.base,
-                           revokes ? "no longer has the rule" : "has the rule");
-    sr_buf_close(&end);
-    return code;
+    return auth_change(ctx, "/strongroom.v1.Auth/RoleChangeRule", &request.base,
+                       revokes ? "no longer has the rule" : "has the rule");
 }
 
 static int require_attribution(struct command_context *ctx)
@@ -81,17 +79,15 @@ static int grant_permission(struct command_context *ctx)
     while (access + 1 < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
         access++;
     }
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Authpb__Permission permission = permission_from_args(ctx, &end);
     Etcdserverpb__AuthRoleGrantPermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
     permission.permtype = access;
     request.name = ctx->args[0];
     request.perm = &permission;
-    int code =
-        auth_change(ctx, AUTH_SERVICE "RoleGrantPermission", &request.base, "has the permission");
-    sr_buf_close(&end);
-    return code;
+    return auth_change(ctx, AUTH_SERVICE "RoleGrantPermission", &request.base,
+                       "has the permission");
 }
 
 static int revoke_permission(struct command_context *ctx)
@@ -99,17 +95,15 @@ static int revoke_permission(struct command_context *ctx)
     if (option_is_set(ctx, "--erase")) {
         return change_rule(ctx, STRONGROOM__V1__RULE__KIND__ERASE, true);
     }
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Authpb__Permission permission = permission_from_args(ctx, &end);
     Etcdserverpb__AuthRoleRevokePermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
     request.role = ctx->args[0];
     request.key = permission.key;
     request.range_end = permission.range_end;
-    int code = auth_change(ctx, AUTH_SERVICE "RoleRevokePermission", &request.base,
-                           "no longer has the permission");
-    sr_buf_close(&end);
-    return code;
+    return auth_change(ctx, AUTH_SERVICE "RoleRevokePermission", &request.base,
+                       "no longer has the permission");
 }
 
 const char *auth_access_name(const Authpb__Permission *permission)

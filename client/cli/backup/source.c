@@ -145,17 +145,16 @@ static int open_subjects(const struct command_context *ctx, struct source *sourc
                          struct sr_err *err)
 {
     struct sr_target_config target = {0};
-    int status = resolve_target(source, source->config, &target, err);
-    const struct sr_config_target *found =
-        status == SR_OK ? find_target(source, source->config) : NULL;
+    SR_TRY(resolve_target(source, source->config, &target, err));
+    const struct sr_config_target *found = find_target(source, source->config);
     const char *url =
         option_text(ctx, "--keys-from", found != NULL ? found->subject_keys_url : NULL);
     const char *key_path = option_text(ctx, "--keys-recovery-key", NULL);
-    SR_TRY(status);
     if (url != NULL) {
         struct sr_target_config keys_config = sr_target_config_for_url(target, url);
         SR_TRY(sr_target_open(&keys_config, &source->subjects.target, err));
     }
+    int status = SR_OK;
     if (key_path != NULL) {
         status = sr_recovery_private_read(key_path, &source->subjects_key, err);
         source->subjects.key = source->subjects_key;
@@ -176,12 +175,10 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
     if (key_path != NULL) {
         SR_TRY(sr_recovery_private_read(key_path, &source->key, err));
     }
-    int status = SR_OK;
-    while (status == SR_OK && source->count < count) {
-        status = source_open_target(source, &source->targets[source->count], err);
-        source->count += status == SR_OK;
+    while (source->count < count) {
+        SR_TRY(source_open_target(source, &source->targets[source->count], err));
+        source->count++;
     }
-    SR_TRY(status);
     SR_TRY(open_subjects(ctx, source, err));
     if (source->count > 0) {
         struct sr_target *keys = source->subjects.target;

@@ -45,7 +45,7 @@ static void print_list(const struct inventory *inventory)
     static const char *const kinds[] = {[SR_CERTIFICATE_CA] = "ca",
                                         [SR_CERTIFICATE_NODE] = "node",
                                         [SR_CERTIFICATE_CLIENT] = "client"};
-    struct output_table table = {0};
+    SR_AUTO(output_table_close) struct output_table table = {0};
     if (!output_is_json()) {
         output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
     }
@@ -69,7 +69,6 @@ static void print_list(const struct inventory *inventory)
         output_table_set(&table, 4, "%s", state_of(one));
         output_table_add(&table, 5, strongroom_text(one->path));
     }
-    output_table_close(&table);
 }
 
 /* ---- The script ---- */

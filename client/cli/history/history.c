@@ -44,8 +44,8 @@ static int64_t print_pages(struct command_context *ctx, bool has_values)
     struct strongroom_options options = ctx->options;
     int64_t limit = options.limit > 0 ? options.limit : INT64_MAX;
     struct strongroom *client = command_client(ctx);
-    struct output_table table = {0};
-    struct sr_buf token = {0};
+    SR_AUTO(output_table_close) struct output_table table = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
     int64_t printed = 0;
     options.flags |= has_values ? 0 : STRONGROOM_KEYS_ONLY;
     do {
@@ -62,8 +62,6 @@ static int64_t print_pages(struct command_context *ctx, bool has_values)
         sr_buf_clear(&token);
         sr_buf_append(&token, ctx->result->page_token.data, ctx->result->page_token.size);
     } while (ctx->result->more && printed < limit && !ferror(stdout));
-    output_table_close(&table);
-    sr_buf_close(&token);
     return printed;
 }
 

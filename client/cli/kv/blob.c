@@ -18,7 +18,7 @@
 
 static int write_input(struct command_context *ctx, struct strongroom_blob *blob, int fd)
 {
-    struct sr_buf piece = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf piece = {0};
     int code = EXIT_DONE;
     uint64_t total = 0;
     (void)sr_buf_extend(&piece, PIECE_BYTES);
@@ -39,7 +39,6 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
             progress_show("uploaded %s", text_size(total, (char[TEXT_SIZE_CHARS]){0}));
         }
     }
-    sr_buf_wipe(&piece);
     return code;
 }
 

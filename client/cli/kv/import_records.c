@@ -107,7 +107,7 @@ static bool await_input(struct pass *pass)
 
 static int run_pass(struct pass *pass, struct sr_err *err)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
     int status = SR_OK;
     ssize_t size = 1;
     while (status == SR_OK && size > 0 && (pass->loader == NULL || await_input(pass))) {
@@ -123,7 +123,6 @@ static int run_pass(struct pass *pass, struct sr_err *err)
         }
     }
     progress_clear();
-    sr_buf_wipe(&text);
     sr_buf_wipe(&pass->key);
     sr_buf_wipe(&pass->value);
     return status;

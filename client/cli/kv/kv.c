@@ -74,15 +74,13 @@ static int put_record(struct command_context *ctx)
         return ctx->file == NULL ? put_value(ctx, command_arg(ctx, 1))
                                  : command_usage(ctx, "VALUE and --file are mutually exclusive");
     }
-    struct sr_buf value = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
     struct sr_err err = {0};
     int status = input_read(ctx->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err);
-    int code = status == SR_OK ? put_value(ctx, text_of(&value))
-                               : output_failure(ctx->command, EXIT_USAGE,
-                                                status == SR_LIMIT ? REMOTE_HINT_TOO_LARGE : NULL,
-                                                "%s", err.text);
-    sr_buf_wipe(&value);
-    return code;
+    return status == SR_OK
+               ? put_value(ctx, text_of(&value))
+               : output_failure(ctx->command, EXIT_USAGE,
+                                status == SR_LIMIT ? REMOTE_HINT_TOO_LARGE : NULL, "%s", err.text);
 }
 
 /* ---- del ---- */
@@ -136,7 +134,7 @@ static enum strongroom_code delete_page(struct command_context *ctx,
 {
     struct strongroom_options options = ctx->options;
     enum strongroom_code code = STRONGROOM_OK;
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     options.flags &= ~(unsigned)(STRONGROOM_PREFIX | STRONGROOM_FROM_KEY);
     size_t size = page->record_count;
     for (size_t at = 0; code == STRONGROOM_OK && at < page->record_count;) {
@@ -156,7 +154,6 @@ static enum strongroom_code delete_page(struct command_context *ctx,
             at = after;
         }
     }
-    sr_buf_wipe(&end);
     return code;
 }
 

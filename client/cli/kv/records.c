@@ -65,11 +65,10 @@ bool records_is_unreadable(const struct strongroom_result *result)
 void records_warn_unreadable(const struct strongroom_record *record,
                              const struct strongroom_result *result)
 {
-    struct sr_buf key = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf key = {0};
     text_escape(record->key, false, &key);
     output_warning("cannot read %.*s at revision %" PRId64 ": %s", (int)key.size,
                    (const char *)key.data, record->mod_revision, result->message);
-    sr_buf_close(&key);
 }
 
 int records_fail_incomplete(const struct command_context *ctx, json_int_t count)

@@ -90,7 +90,7 @@ static bool is_descendant(pid_t pid)
 void child_signal(const struct child *child, int number, pid_t excluded)
 {
     /* List the processes first, so that those started for cleanup do not receive the signal. */
-    struct dirent **entries = NULL;
+    SR_AUTO_PTR(sr_free) struct dirent **entries = NULL;
     int count = scandir("/proc", &entries, NULL, NULL);
     if (child->pid > 0 && child->pid != excluded) {
         kill(child->pid, number);
@@ -102,5 +102,4 @@ void child_signal(const struct child *child, int number, pid_t excluded)
         }
         sr_free(entries[i]);
     }
-    sr_free(entries);
 }

@@ -37,14 +37,13 @@ const char *dev_users_add(struct dev_users *users, const char *text)
 static int call(struct strongroom *client, const char *method, const ProtobufCMessage *request,
                 struct sr_err *err)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     const struct strongroom_result *result = NULL;
     sr_message_append(&packed, request);
     int status = strongroom_call(client, method, text_of(&packed), NULL, &result) == STRONGROOM_OK
                      ? SR_OK
                      : sr_err_set(err, SR_NETWORK, "%s: %s", method, result->message);
     strongroom_result_free(result);
-    sr_buf_close(&packed);
     return status;
 }
 

@@ -216,12 +216,11 @@ static int open_directory(struct lost *lost, const char *path)
 {
     struct sr_recovery_source *source = &lost->source;
     struct sr_datadir *dir = &lost->dir;
-    int status = sr_recovery_source_open_in_place(
-        path, sr_config_master_key(command_config(lost->ctx)), source, &lost->err);
+    SR_TRY(sr_recovery_source_open_in_place(path, sr_config_master_key(command_config(lost->ctx)),
+                                            source, &lost->err));
     (void)snprintf(dir->path, sizeof(dir->path), "%s", path);
     dir->cluster_id = source->cluster_id;
     dir->member_id = source->member_id;
-    SR_TRY(status);
     SR_TRY(sr_datadir_read_lineage(dir, &lost->err));
     if (sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) == NULL) {
         SR_TRY(fetch_successor(lost));

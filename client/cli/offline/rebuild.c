@@ -274,9 +274,8 @@ static int rebuild_node(struct rebuild *rebuild)
         return SR_REJECTED;
     }
     if (rebuild->remote->endpoints_guessed) { /* the other guesses may belong to another cluster */
-        char *confirmed = sr_strdup(rebuild->remote->last_endpoint);
+        SR_AUTO_PTR(sr_free) char *confirmed = sr_strdup(rebuild->remote->last_endpoint);
         sr_remote_redirect(rebuild->remote, &confirmed, 1);
-        sr_free(confirmed);
     }
     members = rebuild->force ? members : await_down(rebuild, members);
     if (members == NULL) {

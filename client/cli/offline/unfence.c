@@ -76,7 +76,7 @@ static int dismiss(const struct sr_config *config, const struct sr_owner_lookup 
     if (file.detached) {
         return sr_err_set(err, SR_REJECTED, "this node took part in the promotion: rebuild it");
     }
-    int status = check_no_other_runs(lookup, fence_of(&file)->from_cluster_id, err);
+    SR_TRY(check_no_other_runs(lookup, fence_of(&file)->from_cluster_id, err));
     uint64_t successor_id = fence_of(&file)->cluster_id;
     uint64_t dismissed[SR_DISMISSED_MAX];
     file.n_dismissed = sr_dismiss(file.dismissed, file.n_dismissed, successor_id, dismissed);
@@ -84,7 +84,6 @@ static int dismiss(const struct sr_config *config, const struct sr_owner_lookup 
     file.successor = NULL;
     (void)snprintf(detail, sizeof(detail), "from cluster %016" PRIx64 " by uid %u %s: %s",
                    successor_id, (unsigned)getuid(), sr_audit_spool_now(now), reason);
-    SR_TRY(status);
     SR_TRY(sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err));
     SR_TRY(sr_lineage_file_write(config->data_dir, &file, err));
     return sr_destination_restore_owner(config->data_dir, config->master_key_file, err);

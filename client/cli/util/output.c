@@ -178,7 +178,7 @@ void output_warning(const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    struct sr_buf safe = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf safe = {0};
     text_escape(strongroom_text(text), false, &safe);
     sr_buf_append_u8(&safe, 0);
     progress_clear();
@@ -188,7 +188,6 @@ void output_warning(const char *format, ...)
     } else {
         fprintf(stderr, "warning: %s\n", (const char *)safe.data);
     }
-    sr_buf_close(&safe);
 }
 
 int output_failure(const char *command, int exit_code, const char *hint, const char *format, ...)
@@ -201,7 +200,7 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
     va_end(arguments);
     snprintf(help, sizeof(help), "see `%s --help`", command);
     hint = hint != NULL ? hint : help;
-    struct sr_buf safe = {0}; /* the text may come from a server */
+    SR_AUTO(sr_buf_close) struct sr_buf safe = {0}; /* the text may come from a server */
     text_escape(strongroom_text(text), false, &safe);
     sr_buf_append_u8(&safe, 0);
     progress_clear();
@@ -215,7 +214,6 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
         output_color(stderr, OUTPUT_PLAIN);
         fprintf(stderr, " %s\nhint: %s\n", (const char *)safe.data, hint);
     }
-    sr_buf_close(&safe);
     return exit_code;
 }
 

@@ -77,7 +77,7 @@ static json_t *load_file(const char *path, struct sr_err *err)
     if (access(path, F_OK) != 0) {
         return json_pack("{s{}}", "profiles");
     }
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     struct sr_json_tree tree = {0};
     if (input_read(path, FILE_BYTES_MAX, &text, err) == SR_OK &&
         (sr_json_parse((struct sr_bytes){text.data, text.size}, &tree, err) != SR_OK ||
@@ -86,7 +86,6 @@ static json_t *load_file(const char *path, struct sr_err *err)
         json_decref(tree.root);
         tree.root = NULL;
     }
-    sr_buf_close(&text);
     return tree.root;
 }
 

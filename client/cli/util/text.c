@@ -62,11 +62,10 @@ size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_bu
 
 void text_print(struct strongroom_bytes bytes, bool keeps_lines)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     text_escape(bytes, keeps_lines, &text);
     sr_buf_append_u8(&text, 0);
     fputs((const char *)text.data, stdout);
-    sr_buf_close(&text);
 }
 
 bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret)
@@ -146,11 +145,10 @@ json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes b
         return object;
     }
     char other[32];
-    struct sr_buf coded = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf coded = {0};
     snprintf(other, sizeof(other), "%s_base64", name);
     sr_base64_encode((struct sr_bytes){(const uint8_t *)bytes.data, bytes.size}, &coded);
     json_object_set_new(object, other, json_stringn((const char *)coded.data, coded.size));
-    sr_buf_close(&coded);
     return object;
 }
 

@@ -223,7 +223,7 @@ static bool continues_read(struct sr_api *api, const struct sr_call *call,
                            const ProtobufCMessage *message)
 {
     const Strongroom__V1__AuditReadRequest *request = (const void *)message;
-    struct sr_buf name = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
     bool continues = false;
     if (message->descriptor != &strongroom__v1__audit_read_request__descriptor ||
         !request->follows) {
@@ -237,7 +237,6 @@ static bool continues_read(struct sr_api *api, const struct sr_call *call,
                      request->after >= follower->after &&
                      sr_clock_monotonic_ns() < follower->until_ns;
     }
-    sr_buf_close(&name);
     return continues;
 }
 

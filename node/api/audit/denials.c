@@ -124,7 +124,7 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
         error == SR_API_TOO_MANY_REQUESTS) {
         return;
     }
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     ProtobufCMessage *message = sr_message_unpack(api_method_of(api, call->path)->request, &arena,
                                                   call->message.data, call->message.size, NULL);
@@ -135,7 +135,6 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
     api_audit_rejected(api, call, user,
                        error == SR_API_NONE ? "REJECTED" : sr_audit_outcome(error));
     wipe_password(message);
-    sr_arena_close(&arena);
 }
 
 static bool record_suppressed(struct sr_api *api, const struct api_audit_budget *budget)

@@ -49,7 +49,7 @@ static size_t list_checks(const struct sr_api_env *env, struct target_checks *ou
 static void handle_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditStatusResponse response = STRONGROOM__V1__AUDIT_STATUS_RESPONSE__INIT;
-    struct sr_buf checkpoint = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf checkpoint = {0};
     struct target_checks checks;
     struct sr_err err = {0};
     (void)message;
@@ -60,7 +60,6 @@ static void handle_audit_status(struct sr_api *api, struct sr_call *call, Protob
     int status = sr_audit_sign_checkpoint(api->env->store, sr_clock_wall_ms(), &checkpoint, &err);
     response.checkpoint = (ProtobufCBinaryData){checkpoint.size, checkpoint.data};
     reply_or_fail(api, call, status, &err, &response.base);
-    sr_buf_close(&checkpoint);
 }
 
 static int read_blocks(struct sr_call *call, struct sr_store *store, uint64_t after,
@@ -80,7 +79,7 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
     Strongroom__V1__AuditReadResponse response = STRONGROOM__V1__AUDIT_READ_RESPONSE__INIT;
     uint64_t after = ((const Strongroom__V1__AuditReadRequest *)message)->after;
     struct sr_store *store = api->env->store;
-    struct sr_buf blocks = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf blocks = {0};
     struct sr_err err = {0};
     if (((const Strongroom__V1__AuditReadRequest *)message)->follows && call->is_recorded) {
         api_audit_add_follower(api, call, after);
@@ -88,7 +87,6 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
     int status = read_blocks(call, store, after, &blocks, &err);
     response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
     reply_or_fail(api, call, status, &err, &response.base);
-    sr_buf_wipe(&blocks);
 }
 
 static void *open_audit(struct sr_api *api)

@@ -147,6 +147,7 @@ void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_TOKEN_
 static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t number)
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
+    SR_AUTO_WIPE(token);
     sr_token_make(api_auth(api)->logins->token_secret, number, token);
     Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
     response.token = token;
@@ -154,15 +155,14 @@ static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t numbe
         *call->has_logged_in = true;
     }
     api_reply(api, call, sr_store_revision(api->env->store), &response.base);
-    sr_secret_wipe(token, sizeof(token));
 }
 
 static void hash_token(const struct sr_api *api, uint64_t number, uint8_t ret[SR_TOKEN_HASH_BYTES])
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
+    SR_AUTO_WIPE(token);
     sr_token_make(api_auth(api)->logins->token_secret, number, token);
     sr_token_hash(token, SR_TOKEN_TEXT_BYTES, ret);
-    sr_secret_wipe(token, sizeof(token));
 }
 
 /* Whether token @number is valid, and has at least half of its maximum age left. */

@@ -84,6 +84,7 @@ static void normalize(const char *text, char out[SR_PASSWORD_BYTES_MAX + 1])
 static bool is_common(const char *user, const char *password)
 {
     char normalized[SR_PASSWORD_BYTES_MAX + 1];
+    SR_AUTO_WIPE(normalized);
     char name[SR_PASSWORD_BYTES_MAX + 1];
     normalize(password, normalized);
     normalize(user, name);
@@ -91,7 +92,6 @@ static bool is_common(const char *user, const char *password)
     for (size_t i = 0; i < COMMON_COUNT; i++) {
         common = common || strcmp(normalized, common_passwords[i]) == 0;
     }
-    sr_secret_wipe(normalized, sizeof(normalized));
     return common;
 }
 

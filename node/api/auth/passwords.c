@@ -95,12 +95,11 @@ bool sr_password_is_bcrypt(const char *hash)
 
 static bool check_bcrypt(const char *password, const char *hash)
 {
-    struct crypt_data *data = sr_zalloc(sizeof(*data));
+    SR_AUTO_PTR(sr_free) struct crypt_data *data = sr_zalloc(sizeof(*data));
     const char *found = crypt_r(password, hash, data);
     bool matches = found != NULL && strlen(found) == strlen(hash) &&
                    CRYPTO_memcmp(found, hash, strlen(hash)) == 0;
     sr_secret_wipe(data, sizeof(*data));
-    sr_free(data);
     return matches;
 }
 
@@ -114,8 +113,8 @@ static bool check_password(const struct task *task)
     }
     /* Take as long as a check, so that the response time does not reveal which users exist. */
     char discarded[ENCODED_MAX];
+    SR_AUTO_WIPE(discarded);
     hash_password(task->password, task->password_size, (const uint8_t[SALT_BYTES]){0}, discarded);
-    sr_secret_wipe(discarded, sizeof(discarded));
     return false;
 }
 

@@ -29,7 +29,8 @@ static void report_uses(struct sr_api *api)
 {
     size_t count = 0;
     const struct sr_user_session *sessions = sr_access_sessions(api_access(api), &count);
-    Strongroom__SessionUse *uses = sr_calloc(count + 1, sizeof(*uses));
+    SR_AUTO_PTR(sr_free) Strongroom__SessionUse *uses = sr_calloc(count + 1, sizeof(*uses));
+    SR_AUTO_PTR(sr_free)
     Strongroom__SessionUse **pointers = sr_calloc(count + 1, sizeof(Strongroom__SessionUse *));
     Strongroom__SessionUses all = STRONGROOM__SESSION_USES__INIT;
     all.use = pointers;
@@ -47,8 +48,6 @@ static void report_uses(struct sr_api *api)
         Strongroom__AuthChange change = SR_AUTH_CHANGE(USES, uses, &all);
         (void)api_propose_auth_async(api, &change);
     }
-    sr_free(uses);
-    sr_free(pointers);
 }
 
 /* Runs every second, or four times in auth.max_staleness if that is more often. */

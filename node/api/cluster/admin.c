@@ -62,13 +62,12 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
         predecessors[status.response.n_predecessors++] = lineage->promotions[i]->from_cluster_id;
     }
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SIZE_MAX / 2);
     if (((const Strongroom__V1__MemberStatusRequest *)message)->findings && env->findings != NULL) {
         status.response.n_findings = env->findings(env->arg, &arena, &status.response.findings);
     }
     api_reply(api, call, sr_store_revision(api->env->store), &status.response.base);
-    sr_arena_close(&arena);
 }
 
 /* ---- Membership changes ---- */
@@ -131,11 +130,11 @@ static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t membe
         return;
     }
     char token[SR_TOKEN_TEXT_BYTES + 1];
+    SR_AUTO_WIPE(token);
     sr_token_make(api_state(api, &api_cluster_admin_service), member, token);
     Strongroom__V1__MemberAddResponse response = STRONGROOM__V1__MEMBER_ADD_RESPONSE__INIT;
     response.token = token;
     reply_member(api, call, member, &response.base, &response.member);
-    sr_secret_wipe(token, sizeof(token));
 }
 
 /* Name and zone are required here. With etcd's API, the joining node supplies them. */

@@ -74,6 +74,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
         return;
     }
     uint8_t random[SR_KEY_BYTES];
+    SR_AUTO_WIPE(random);
     sr_random_bytes(random, sizeof(random));
     Strongroom__ErasureErase erase = STRONGROOM__ERASURE_ERASE__INIT;
     erase.subject = request->subject;
@@ -93,7 +94,6 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     change.erase = &erase; /* or cancel, or confirm: they share a union */
     Strongroom__Command command = SR_COMMAND(ERASURE, erasure, &change);
     api_propose(api, call, &command);
-    sr_secret_wipe(random, sizeof(random));
 }
 
 static void handle_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -189,6 +189,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.n_holders = response.state->epoch > 0 ? holders.count : 0;
     response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
+    SR_AUTO_PTR(sr_free)
     struct sr_readable_backups *readable =
         sr_readable_backups(config_of(api)->backup, catalog, response.state->legacy,
                             sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
@@ -196,7 +197,6 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;
     api_reply(api, call, sr_store_revision(store), &response.base);
-    sr_free(readable);
 }
 
 static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes subject)

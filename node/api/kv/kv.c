@@ -121,11 +121,10 @@ static int read_range(struct sr_api *api, struct api_pending *pending, struct sr
 
 static void finish_range(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
-    struct sr_buf body = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
     int64_t revision = sr_range_header_revision(range_of(pending)->range);
     sr_range_pack(range_of(pending)->range, &body);
     api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
-    sr_buf_close(&body);
 }
 
 static void reset_range(struct api_pending *pending)
@@ -240,11 +239,10 @@ static int read_txn(struct sr_api *api, struct api_pending *pending, struct sr_v
 
 static void finish_txn(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
-    struct sr_buf body = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
     int64_t revision = sr_txn_read_header_revision(txn_of(pending)->read);
     sr_txn_read_pack(txn_of(pending)->read, &body);
     api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
-    sr_buf_close(&body);
 }
 
 static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

@@ -94,11 +94,10 @@ static void finish_ttl(struct sr_api *api, struct api_pending *pending, uint64_t
         api_pending_fail(api, pending, error);
         return;
     }
-    struct sr_buf body = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
     int64_t revision = sr_lease_read_revision(ttl_of(pending)->read);
     sr_lease_read_pack(ttl_of(pending)->read, &body);
     api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
-    sr_buf_close(&body);
 }
 
 static void reset_ttl(struct api_pending *pending)
@@ -132,9 +131,9 @@ static void handle_lease_leases(struct sr_api *api, struct sr_call *call, Protob
     struct sr_store *store = api->env->store;
     int64_t revision = sr_store_revision(store);
     size_t count = 0;
-    int64_t *ids = sr_leases_list(store, sr_clock_monotonic_ms(), &count);
+    SR_AUTO_PTR(sr_free) int64_t *ids = sr_leases_list(store, sr_clock_monotonic_ms(), &count);
     Etcdserverpb__LeaseLeasesResponse response = ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT;
-    Etcdserverpb__LeaseStatus *leases = sr_calloc(count + 1, sizeof(*leases));
+    SR_AUTO_PTR(sr_free) Etcdserverpb__LeaseStatus *leases = sr_calloc(count + 1, sizeof(*leases));
     response.leases = sr_calloc(count + 1, sizeof(*response.leases));
     response.n_leases = count;
     for (size_t i = 0; i < count; i++) {
@@ -144,8 +143,6 @@ static void handle_lease_leases(struct sr_api *api, struct sr_call *call, Protob
     }
     api_reply(api, call, revision, &response.base);
     sr_free(response.leases);
-    sr_free(leases);
-    sr_free(ids);
 }
 
 static const struct api_method methods[] = {

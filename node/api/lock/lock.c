@@ -248,7 +248,7 @@ static void on_leader_read(struct api_subrequest *subrequest)
     int64_t revision = found->header->revision;
     observer->has_leader = found->n_kvs == 1;
     if (observer->is_stream) {
-        struct sr_buf end = {0};
+        SR_AUTO(sr_buf_close) struct sr_buf end = {0};
         Etcdserverpb__RangeRequest all = api_queue_range(
             &observer->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
         if (observer->has_leader) {
@@ -257,7 +257,6 @@ static void on_leader_read(struct api_subrequest *subrequest)
             all.range_end = (ProtobufCBinaryData){0};
         }
         api_queue_watch(subrequest, all.key, all.range_end, revision + 1, on_watch_response);
-        sr_buf_close(&end);
     } else if (observer->has_leader) {
         response.kv = found->kvs[0];
         api_subrequest_reply(subrequest, revision, &response.base);
@@ -269,11 +268,10 @@ static void on_leader_read(struct api_subrequest *subrequest)
 
 static void find_leader(struct api_subrequest *subrequest)
 {
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request = api_queue_range(
         &observer_of(subrequest)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
     api_subrequest_send(subrequest, "/etcdserverpb.KV/Range", &request.base, on_leader_read);
-    sr_buf_close(&end);
 }
 
 static void close_observer(struct api_subrequest *subrequest)

@@ -296,14 +296,13 @@ static void on_predecessor_read(struct api_subrequest *subrequest)
 static void find_predecessor(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = api_waiter_of(subrequest);
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request =
         api_queue_range(&waiter->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
     request.max_create_revision = waiter->revision;
     request.limit = 2;
     request.keys_only = 1;
     api_subrequest_send(subrequest, RANGE, &request.base, on_predecessor_read);
-    sr_buf_close(&end);
 }
 
 /* ---- Entering ---- */

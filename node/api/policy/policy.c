@@ -36,11 +36,11 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
 static void propose(struct sr_api *api, struct sr_call *call, Strongroom__V1__PolicyChange change)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];
+    SR_AUTO_WIPE(random);
     sr_random_bytes(random, sizeof(random));
     change.random = (ProtobufCBinaryData){sizeof(random), random};
     Strongroom__Command command = SR_COMMAND(POLICY, policy, &change);
     api_propose(api, call, &command);
-    sr_secret_wipe(random, sizeof(random));
 }
 
 /* Validates the settings here too, because apply cannot name the invalid one. */

@@ -153,12 +153,9 @@ static bool has_secret_rotated(const struct restore_test_job *job,
                                const Strongroom__BackupCatalog *catalog)
 {
     struct sr_err ignored = {0};
-    struct sr_backup_secret *secret = NULL;
-    bool has_rotated =
-        sr_store_backup_secret(job->tests->options.store, &secret, &ignored) == SR_OK &&
-        memcmp(secret->public_key, catalog->public_key.data, SR_SIGNING_BYTES) != 0;
-    sr_backup_secret_free(secret);
-    return has_rotated;
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    return sr_store_backup_secret(job->tests->options.store, &secret, &ignored) == SR_OK &&
+           memcmp(secret->public_key, catalog->public_key.data, SR_SIGNING_BYTES) != 0;
 }
 
 void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,

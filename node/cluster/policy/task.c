@@ -26,12 +26,11 @@ static enum sr_api_error propose(struct sr_proposer *proposer, const char *node_
                                  Strongroom__V1__PolicyChange change)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];
+    SR_AUTO_WIPE(random);
     sr_random_bytes(random, sizeof(random));
     change.random = (ProtobufCBinaryData){sizeof(random), random};
-    enum sr_api_error error = sr_proposer_propose(proposer, SR_COMMAND(POLICY, policy, &change),
-                                                  node_name, CHANGE_TIMEOUT_MS);
-    sr_secret_wipe(random, sizeof(random));
-    return error;
+    return sr_proposer_propose(proposer, SR_COMMAND(POLICY, policy, &change), node_name,
+                               CHANGE_TIMEOUT_MS);
 }
 
 static void init(const struct sr_controller_loop_options *node)

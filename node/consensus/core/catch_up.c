@@ -161,7 +161,7 @@ static void need_snapshot(struct sr_core *core, struct sr_core_peer *peer, uint6
 
 static void send_batch(struct sr_core *core, struct sr_core_peer *peer, struct sr_core_task *task)
 {
-    struct raft_entry *entries = sr_calloc(task->count, sizeof(*entries));
+    SR_AUTO_PTR(sr_free) struct raft_entry *entries = sr_calloc(task->count, sizeof(*entries));
     struct sr_reader reader = sr_reader_of(task->data.data, task->data.size);
     for (size_t i = 0; i < task->count; i++) {
         struct sr_bytes data = sr_read_bytes(&reader, task->entries[i].size);
@@ -190,7 +190,6 @@ static void send_batch(struct sr_core *core, struct sr_core_peer *peer, struct s
     peer->catch_up.in_flight[at].last = peer->catch_up.last;
     peer->catch_up.in_flight[at].sent_ms = core->now_ms;
     sr_core_encode_append(core, peer, &append);
-    sr_free(entries);
 }
 
 /* Treats a failed read, for example for lack of file descriptors, as a batch lost in transit. */

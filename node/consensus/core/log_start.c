@@ -14,7 +14,7 @@
 static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr_err *err)
 {
     struct sr_core_metadata metadata = {0};
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     int status = sr_raftlog_get_metadata(log, &packed, err);
     if (status == SR_OK) {
         status =
@@ -23,7 +23,6 @@ static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, stru
         status = SR_OK;
     }
     *ret_index = metadata.index;
-    sr_buf_close(&packed);
     return status;
 }
 
@@ -132,12 +131,11 @@ int sr_log_last_term(struct sr_raftlog *log, const struct sr_raftlog_state *stat
                      const struct sr_store_point *point, uint64_t *ret, struct sr_err *err)
 {
     struct sr_raftlog_entry entry = {.term = point->term};
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf scratch = {0};
     int status = state->last_index < state->first_index
                      ? SR_OK
                      : sr_raftlog_read(log, state->last_index, &scratch, &entry, err);
     *ret = entry.term;
-    sr_buf_wipe(&scratch);
     return status;
 }
 

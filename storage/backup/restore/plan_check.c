@@ -185,11 +185,10 @@ int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, str
 int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
 {
     const struct sr_restore_options *options = planner->options;
-    int status = check_age(planner, err);
+    SR_TRY(check_age(planner, err));
     if (gap.until == 0 && (options->revision != 0 || options->time_ms != 0)) {
         gap = gap_to_next_full(planner->plan);
     }
-    SR_TRY(status);
     SR_TRY(check_gap(planner, gap, err));
     return check_bound(planner, err);
 }

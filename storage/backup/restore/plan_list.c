@@ -124,7 +124,7 @@ static struct sr_manifest *read_manifest(const struct sr_planner *planner,
     const struct sr_manifest_expect expect = {.name = name, .cluster_id = parts->cluster_id};
     struct sr_manifest *manifest = NULL;
     struct sr_err ignored = {0};
-    uint8_t *data = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
     size_t size = 0;
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
@@ -132,7 +132,6 @@ static struct sr_manifest *read_manifest(const struct sr_planner *planner,
         SR_OK) {
         (void)sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored);
     }
-    sr_free(data);
     return manifest;
 }
 
@@ -148,12 +147,12 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
     bool is_earlier = true;
     for (size_t i = cluster->full_backups > 0 ? cluster->full_backups : 1; is_earlier && i > 0;
          i--) {
+        SR_AUTO_PTR(sr_manifest_free)
         struct sr_manifest *manifest = read_manifest(planner, end - i);
         is_earlier = manifest != NULL && sr_signers_include(newest, manifest->public_key);
         if (is_earlier) {
             sr_fingerprint(manifest->public_key, ret_fingerprint);
         }
-        sr_manifest_free(manifest);
     }
     return is_earlier;
 }

@@ -87,11 +87,9 @@ static void fetch_manifest(struct sr_target *target, const struct sr_object_part
 static bool is_foreign(struct sr_bytes file, const struct sr_manifest_expect *expect)
 {
     const struct sr_manifest_expect any = {.name = expect->name, .cluster_id = expect->cluster_id};
-    struct sr_manifest *manifest = NULL;
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     struct sr_err ignored = {0};
-    bool is_valid = sr_manifest_open(file, &any, &manifest, &ignored) == SR_OK;
-    sr_manifest_free(manifest);
-    return is_valid;
+    return sr_manifest_open(file, &any, &manifest, &ignored) == SR_OK;
 }
 
 static int open_fetched(struct sr_planner *planner, const struct sr_object_parts *parts,

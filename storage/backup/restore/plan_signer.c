@@ -323,7 +323,7 @@ bool sr_plan_is_trusted(struct sr_planner *planner, const struct sr_manifest *ma
 
 size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **list, size_t count)
 {
-    bool *trusted = sr_calloc(count + 1, sizeof(*trusted));
+    SR_AUTO_PTR(sr_free) bool *trusted = sr_calloc(count + 1, sizeof(*trusted));
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         reference_renamed(planner, list[i]);
@@ -342,7 +342,6 @@ size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **l
             sr_plan_skip(planner, list[i]);
         }
     }
-    sr_free(trusted);
     return kept;
 }
 

@@ -249,7 +249,6 @@ int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader
                       struct sr_err *err)
 {
     SR_TRY(sr_staged_begin(staged, sr_archive_reader_header(reader), err));
-
     SR_TRY(sr_pipeline_run(&(struct sr_pipeline){read_chunk, reader, put_read_chunk, staged}, err));
     return sr_staged_end(staged, err);
 }
@@ -318,16 +317,14 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_snapshot_writer *writer = staged->writer;
     struct sr_snapshot_header header;
-    int status = sr_snapshot_writer_flush(writer, false, err); /* finish a flush that ran out of
-                                                                * space */
+    SR_TRY(sr_snapshot_writer_flush(writer, false, err)); /* finish a flush that ran out of
+                                                           * space */
 
     build_final_header(staged, &header);
-    SR_TRY(status);
     if (!staged->pinned) {
-        status = sr_pin_begin(writer->store, &staged->pin, err);
-        staged->pinned = status == SR_OK;
+        SR_TRY(sr_pin_begin(writer->store, &staged->pin, err));
+        staged->pinned = true;
     }
-    SR_TRY(status);
     SR_TRY(sr_snapshot_writer_set_state(writer, &header, err));
     SR_TRY(sr_snapshot_writer_flush(writer, true, err));
     return sr_store_drain_index_buffer(writer->store, err);

@@ -144,7 +144,6 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
     SR_TRY(end_link(staged, err));
-
     SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
     (void)sr_read_u8(&reader); /* its kind */
     while (sr_reader_left(&reader) > 0) {
@@ -182,10 +181,9 @@ static void begin_audit(struct sr_staged *staged, const struct sr_incremental_he
 static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
-    int status = sr_snapshot_writer_flush(staged->writer, false, err);
+    SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
 
     (void)sr_read_u8(&reader); /* its kind */
-    SR_TRY(status);
     return staged->imports_audit ? sr_snapshot_writer_put_audit(staged->writer, &reader, err)
                                  : SR_OK;
 }

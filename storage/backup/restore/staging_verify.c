@@ -23,6 +23,7 @@ void sr_staged_sums_begin(struct sr_staged *staged)
     static const uint8_t nonce[12];
     EVP_CIPHER_CTX **sums[] = {&staged->sum, &staged->readback_sum};
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
 
     sr_random_bytes(key, sizeof(key));
     for (size_t i = 0; i < 2; i++) {
@@ -30,7 +31,6 @@ void sr_staged_sums_begin(struct sr_staged *staged)
         sr_check(*sums[i] != NULL &&
                  EVP_EncryptInit_ex2(*sums[i], EVP_aes_256_gcm(), key, nonce, NULL) == 1);
     }
-    sr_secret_wipe(key, sizeof(key));
 }
 
 static int sum_add(EVP_CIPHER_CTX *sum, const void *data, size_t size, struct sr_err *err)

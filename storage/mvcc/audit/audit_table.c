@@ -241,17 +241,13 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
 int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64_t *after,
                   struct sr_buf *out, struct sr_err *err)
 {
-    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, span);
+    SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, span);
     struct sr_audit_block block = {0};
-    int status = sr_audit_seek(&cursor, *after, err);
-    while (status == SR_OK && cursor.at.number < cursor.span.head.number &&
-           out->size < READ_BYTES) {
-        status = sr_audit_next(&cursor, &block, err);
-        if (status == SR_OK) {
-            sr_audit_block_pack(&block, out);
-            *after = block.end.number;
-        }
+    SR_TRY(sr_audit_seek(&cursor, *after, err));
+    while (cursor.at.number < cursor.span.head.number && out->size < READ_BYTES) {
+        SR_TRY(sr_audit_next(&cursor, &block, err));
+        sr_audit_block_pack(&block, out);
+        *after = block.end.number;
     }
-    sr_audit_cursor_close(&cursor);
-    return status;
+    return SR_OK;
 }

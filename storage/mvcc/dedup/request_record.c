@@ -41,7 +41,7 @@ void sr_request_record_pack(const struct sr_dedup_entry *item, struct sr_buf *ou
 int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_dedup_entry *item,
                               struct sr_buf *ret_encrypted, struct sr_err *err)
 {
-    struct sr_buf plain = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf plain = {0};
     sr_request_record_pack(item, &plain);
 
     uint8_t number[SR_REQUEST_KEY_BYTES];
@@ -51,7 +51,6 @@ int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct s
         sr_value_encrypt(lmdb, txn, SR_DOMAIN_REQUEST, (struct sr_bytes){number, sizeof(number)},
                          (struct sr_bytes){plain.data, plain.size}, ret_encrypted, err);
     sr_secret_wipe(plain.data, plain.size);
-    sr_buf_close(&plain);
     return status;
 }
 

@@ -257,12 +257,11 @@ int sr_lease_summarize(struct sr_view *view, int64_t id, struct sr_lease_summary
     struct sr_lease_search search = {.lease = id};
     int status = sr_lease_search_step(&search, view, SIZE_MAX, err);
     size_t count = 0;
-    struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
+    SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
     summary->is_known = true;
     for (size_t i = 0; i < count; i++) {
         summary->weight += (uint32_t)sr_key_weight(keys[i]);
     }
-    sr_free(keys);
     sr_lease_search_close(&search);
     return status;
 }

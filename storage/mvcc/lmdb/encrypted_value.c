@@ -17,6 +17,7 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
                   const uint8_t salt[SR_SALT_BYTES], struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     char label[48];
 
     (void)snprintf(label, sizeof(label), "strongroom record %u", (unsigned)epoch);
@@ -29,7 +30,6 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
     }
     SR_TRY(status);
     *ret = sr_aead_new(key);
-    sr_secret_wipe(key, sizeof(key));
     return SR_OK;
 }
 

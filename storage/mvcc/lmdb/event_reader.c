@@ -140,7 +140,6 @@ int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub
                   struct sr_event *ret, struct sr_err *err)
 {
     SR_TRY(sr_event_find(reader, revision, sub, ret, err));
-
     return sr_event_decrypt(reader, ret, err);
 }
 

@@ -186,7 +186,7 @@ static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index
                      size_t max_entries, struct sr_err *err)
 {
     const struct sr_memtable_entry *first = after->next;
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     size_t count = 0;
     int status = SR_OK;
 
@@ -208,7 +208,6 @@ static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index
         }
     }
     after->flushed += count;
-    sr_buf_close(&scratch);
     return status;
 }
 

@@ -165,7 +165,6 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     uint32_t features = 0;
     uint32_t data_key_id = 0;
     SR_TRY(open_tables(lmdb, txn, flags, err));
-
     SR_TRY(empty ? sr_lmdb_format_write(lmdb, txn, options, &data_key_id, err)
                  : sr_lmdb_format_check(lmdb, txn, options, &features, &data_key_id, err));
     if ((features & SR_STORE_AUDIT) != 0) {
@@ -316,7 +315,6 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
     SR_AUTO_PTR(mdb_txn_abort) MDB_txn *txn = NULL;
     bool empty = false;
     SR_TRY(check_pages(options, &lmdb.fully_checked, err));
-
     SR_TRY(open_env(options, &lmdb, err));
     SR_TRY(is_empty(&lmdb, options->must_exist, &empty, err));
     int code = mdb_txn_begin(lmdb.env, NULL, empty ? 0 : MDB_RDONLY, &txn);

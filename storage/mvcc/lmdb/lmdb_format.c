@@ -30,7 +30,6 @@ static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[F
     uint8_t aad[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES];
     SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
     SR_TRY(sr_meta_put(lmdb, txn, "format", (struct sr_bytes){format, FORMAT_BYTES}, err));
-
     SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
                             (struct sr_bytes){aad, check_aad(aad, format)}, (struct sr_bytes){0},
                             &encrypted, err));
@@ -137,7 +136,6 @@ int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
 {
     uint8_t format[FORMAT_BYTES];
     SR_TRY(check_format(lmdb, txn, options, format, err));
-
     SR_TRY(check_key(lmdb, txn, format, err));
     *ret_features = sr_get_u32(format + FORMAT_FEATURES_AT);
     *ret_data_key_id = sr_get_u32(format + FORMAT_DATA_KEY_AT);

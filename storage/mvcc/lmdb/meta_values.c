@@ -31,7 +31,6 @@ int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
 {
     SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
     SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &encrypted, err));
-
     return sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
 }
 

@@ -150,10 +150,9 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
                       struct sr_err *err)
 {
     struct tables tables = {.file = file, .wanted = name, .tree = {.root = PAGE_NONE}};
-    int status = walk_tables(&tables, err);
+    SR_TRY(walk_tables(&tables, err));
 
     *ret = tables.tree;
-    SR_TRY(status);
     return check_free(file, err);
 }
 

@@ -132,7 +132,6 @@ static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *
 {
     struct meta metas[METAS];
     SR_TRY(read_meta(file, 0, 0, &metas[0], err));
-
     SR_TRY(read_meta(file, 1, metas[0].page_size, &metas[1], err));
     SR_TRY(check_metas(metas, err));
     return use_meta(file, &metas[metas[1].transaction > metas[0].transaction], bytes, err);
@@ -254,7 +253,6 @@ int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size,
     uint64_t least = (PAGE_HEADER + (uint64_t)size + file->page_size - 1) / file->page_size;
     uint64_t pages;
     SR_TRY(sr_page_mark_used(file, page, err));
-
     SR_TRY(read_at(file, page * file->page_size, header, sizeof(header), err));
     pages = sr_page_u32(header + 12);
     if (sr_page_u64(header) != page || sr_page_u16(header + 10) != PAGE_OVERFLOW || pages < least ||

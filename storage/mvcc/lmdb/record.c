@@ -95,7 +95,6 @@ int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val k
     struct sr_bytes name = {key.mv_data, 0};
     int64_t revision = 0;
     SR_TRY(sr_idx_key_parse(&key, &name, &revision, err));
-
     return sr_header_decrypt(decryptor, txn, name, revision, &encrypted, ret_version, err);
 }
 
@@ -337,7 +336,6 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     struct sr_record record = {0};
     MDB_val stored;
     SR_TRY(join_chunks(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err));
-
     SR_TRY(sr_record_split(&stored, revision, &record, err));
     if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: record belongs to a different key",

@@ -182,7 +182,7 @@ static void fill_from_command(struct sr_audit_description *description,
 
 static void add_read_keys(struct sr_buf *keys, const Strongroom__Command *command)
 {
-    struct sr_audit_description all = {0};
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description all = {0};
     describe_command(&all, command, SR_API_REQUEST_ID_REUSED); /* as if it had not run */
     struct sr_reader reader = sr_reader_of(all.keys.data, all.keys.size);
     struct sr_audit_key key;
@@ -191,7 +191,6 @@ static void add_read_keys(struct sr_buf *keys, const Strongroom__Command *comman
             sr_audit_keys_add(keys, key.use, key.begin, key.end);
         }
     }
-    sr_audit_description_close(&all);
 }
 
 void sr_audit_duplicate(struct sr_store *store, const Strongroom__Command *command,

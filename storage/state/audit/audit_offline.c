@@ -75,10 +75,8 @@ int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origi
         keys.size == 0) {
         return SR_OK;
     }
-    struct sr_audit_description description = {0};
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     (void)sr_apply_context_of(store);
     sr_audit_detail(&description, "cause", "%s", cause);
-    int status = append(store, origin, "restore.delete", &description.detail, keys, err);
-    sr_audit_description_close(&description);
-    return status;
+    return append(store, origin, "restore.delete", &description.detail, keys, err);
 }

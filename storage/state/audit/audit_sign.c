@@ -27,14 +27,13 @@ struct builder {
 /* The head alone reveals that a chain was rewritten. Evenly spaced links show from where. */
 static int add_links(struct builder *builder, struct sr_view *view, struct sr_err *err)
 {
-    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     uint64_t last = cursor.span.base.number;
     uint64_t step = (cursor.span.head.number - last) / SR_AUDIT_LINKS_MAX + 1;
-    int status = SR_OK;
     builder->checkpoint.links = builder->link_list;
-    for (uint64_t i = 1; status == SR_OK && i <= SR_AUDIT_LINKS_MAX; i++) {
-        status = sr_audit_seek(&cursor, cursor.span.base.number + i * step, err);
-        if (status == SR_OK && cursor.at.number > last) {
+    for (uint64_t i = 1; i <= SR_AUDIT_LINKS_MAX; i++) {
+        SR_TRY(sr_audit_seek(&cursor, cursor.span.base.number + i * step, err));
+        if (cursor.at.number > last) {
             size_t at = builder->checkpoint.n_links++;
             last = cursor.at.number;
             builder->found[at] = cursor.at;
@@ -45,8 +44,7 @@ static int add_links(struct builder *builder, struct sr_view *view, struct sr_er
             builder->link_list[at] = &builder->links[at];
         }
     }
-    sr_audit_cursor_close(&cursor);
-    return status;
+    return SR_OK;
 }
 
 static int sign_checkpoint(struct sr_store *store, struct builder *builder, struct sr_buf *out,

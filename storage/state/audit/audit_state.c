@@ -189,10 +189,9 @@ static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link,
     if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
-    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     int status = sr_audit_seek(&cursor, link->number, err);
     *ret = status == SR_OK && sr_audit_link_equal(&cursor.at, link);
-    sr_audit_cursor_close(&cursor);
     return status;
 }
 

@@ -94,23 +94,17 @@ static uint8_t *end_of(ProtobufCBinaryData subject)
 bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                          ProtobufCBinaryData subject)
 {
-    uint8_t *end = end_of(subject);
-    bool is_needed =
-        end != NULL && sr_access_needs_attribution(access, caller, sr_bytes_from(subject),
-                                                   (struct sr_bytes){end, subject.len});
-    sr_free(end);
-    return is_needed;
+    SR_AUTO_PTR(sr_free) uint8_t *end = end_of(subject);
+    return end != NULL && sr_access_needs_attribution(access, caller, sr_bytes_from(subject),
+                                                      (struct sr_bytes){end, subject.len});
 }
 
 bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
                              ProtobufCBinaryData subject)
 {
-    uint8_t *end = end_of(subject);
-    bool permits =
-        end != NULL && sr_access_permits(access, caller, SR_RIGHT_ERASE, sr_bytes_from(subject),
-                                         (struct sr_bytes){end, subject.len});
-    sr_free(end);
-    return permits;
+    SR_AUTO_PTR(sr_free) uint8_t *end = end_of(subject);
+    return end != NULL && sr_access_permits(access, caller, SR_RIGHT_ERASE, sr_bytes_from(subject),
+                                            (struct sr_bytes){end, subject.len});
 }
 
 /* ---- Commands ---- */

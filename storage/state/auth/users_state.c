@@ -86,12 +86,11 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
 
 static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t epoch)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     sr_message_append(&packed, record);
     struct sr_system_record *system_record =
         sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     system_record->epoch = epoch;
-    sr_buf_close(&packed);
     return system_record;
 }
 

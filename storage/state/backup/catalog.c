@@ -81,7 +81,7 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
 {
     Strongroom__BackupCatalog catalog = STRONGROOM__BACKUP_CATALOG__INIT;
     struct sr_backup_secret *secret = NULL;
-    struct sr_buf out = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf out = {0};
     uint8_t digest[SR_SHA256_BYTES];
     SR_TRY(secret_digest(packed, digest, err));
     SR_TRY(sr_backup_secret_unpack(packed.data, &secret, err));
@@ -93,7 +93,6 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     int status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
                                  sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
-    sr_buf_close(&out);
     return status;
 }
 

@@ -222,13 +222,12 @@ static int rewrite(struct sr_change *change, struct sr_bytes key, struct sr_err 
 static int emit_events(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
 {
     Strongroom__ErasureState *state = &step->builder->state;
-    int status = sr_change_each(&step->change, &step->keys, rewrite, err);
+    SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
     hidden->records = step->change.events;
     hidden->revision = sr_change_revision(&step->change);
     state->hidden_epoch = ++state->key_epoch;
     sr_subjects_advance(step->builder->store->subjects, step->command->random.data);
     reply_with(step, RESPONSE_HIDDEN, &hidden->base);
-    SR_TRY(status);
     return sr_change_end(&step->change, err);
 }
 

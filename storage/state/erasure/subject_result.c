@@ -21,6 +21,7 @@ static bool join_keys(struct sr_store *store, struct sr_reader *reader,
                       uint8_t ret_key[SR_KEY_BYTES])
 {
     uint8_t key[SR_KEY_BYTES] = {0};
+    SR_AUTO_WIPE(key);
     bool has_all = true;
     memset(ret_key, 0, SR_KEY_BYTES);
     (void)sr_read_u8(reader);
@@ -32,7 +33,6 @@ static bool join_keys(struct sr_store *store, struct sr_reader *reader,
         has_all = state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW;
         sr_subject_derive(ret_key, SR_DERIVE_RESULT, (struct sr_bytes){key, sizeof(key)}, ret_key);
     }
-    sr_secret_wipe(key, sizeof(key));
     return has_all;
 }
 
@@ -119,12 +119,11 @@ int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome
     int status = SR_CORRUPT;
     if (!lists_hidden(store, reader) && join_keys(store, &reader, key) &&
         sr_reader_left(&reader) >= SR_SALT_BYTES + SR_AEAD_TAG_BYTES) {
-        struct sr_aead *aead = aead_of(key, body->data + reader.offset);
+        SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = aead_of(key, body->data + reader.offset);
         sr_buf_consume(body, reader.offset + SR_SALT_BYTES);
         body->size -= SR_AEAD_TAG_BYTES;
         status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, body->data, body->size,
                                  body->data, err);
-        sr_aead_free(aead);
     }
     sr_secret_wipe(key, sizeof(key));
     if (status != SR_CORRUPT) {

@@ -34,10 +34,9 @@ static void visit(void *arg, const struct sr_audit_entry *entry)
 static int read_block(struct sr_audit_cursor *cursor, uint64_t after, struct match *match,
                       struct sr_audit_block *ret, struct sr_err *err)
 {
-    int status = sr_audit_seek(cursor, after, err);
+    SR_TRY(sr_audit_seek(cursor, after, err));
 
     match->is_found = false;
-    SR_TRY(status);
     SR_TRY(sr_audit_next(cursor, ret, err));
     return sr_audit_block_each(ret, visit, match, err);
 }

@@ -89,7 +89,7 @@ static int holds_for(const Etcdserverpb__Compare *compare, struct sr_view *view,
     if (compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE) {
         expected = sr_bytes_from(compare->value);
     }
-    struct sr_buf value = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
     int status = sr_view_plain_value(view, key, version, &value, err);
     if (status == SR_OK) {
         *ret_holds = result_holds(
@@ -98,7 +98,6 @@ static int holds_for(const Etcdserverpb__Compare *compare, struct sr_view *view,
         *ret_holds = false; /* erased: as if there were no key */
         status = SR_OK;
     }
-    sr_buf_close(&value);
     return status;
 }
 

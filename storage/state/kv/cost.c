@@ -145,12 +145,10 @@ int sr_cost_put(struct sr_cost *cost, const Etcdserverpb__PutRequest *request, s
     const struct sr_interval key = {.begin = sr_bytes_from(request->key)};
     struct extent old = {0};
     sr_work_spend(&cost->work, PUT * sr_key_weight(key.begin));
-    int status = SR_OK;
     if (request->prev_kv || request->ignore_value) {
-        status = measure(cost->view, &key, INT64_MAX, &cost->work, &old, err);
+        SR_TRY(measure(cost->view, &key, INT64_MAX, &cost->work, &old, err));
         sr_cost_bytes(cost, old.value_bytes * (request->prev_kv && request->ignore_value ? 2 : 1));
     }
-    SR_TRY(status);
     return request->lease != 0 ? attach(cost, key.begin, request->lease, err) : SR_OK;
 }
 

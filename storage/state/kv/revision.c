@@ -234,7 +234,7 @@ int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys,
 static int delete_interval(struct sr_change *change, const struct sr_interval *interval,
                            bool prev_kv, struct sr_reply *reply, struct sr_err *err)
 {
-    struct batch *batch = sr_zalloc(sizeof(*batch));
+    SR_AUTO_PTR(sr_free) struct batch *batch = sr_zalloc(sizeof(*batch));
     int status = SR_OK;
     do {
         status = batch_collect(batch, change, interval, err);
@@ -244,14 +244,13 @@ static int delete_interval(struct sr_change *change, const struct sr_interval *i
         }
     } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
     sr_buf_close(&batch->keys);
-    sr_free(batch);
     return status;
 }
 
 int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
                    sr_change_visitor *visit, struct sr_err *err)
 {
-    struct batch *batch = sr_zalloc(sizeof(*batch));
+    SR_AUTO_PTR(sr_free) struct batch *batch = sr_zalloc(sizeof(*batch));
     int status = SR_OK;
     do {
         status = batch_collect(batch, change, interval, err);
@@ -260,7 +259,6 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
         }
     } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
     sr_buf_close(&batch->keys);
-    sr_free(batch);
     return status;
 }
 

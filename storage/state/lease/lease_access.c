@@ -28,11 +28,10 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
 {
     size_t count = 0;
     bool permitted = true;
-    struct sr_bytes *keys = sr_lease_names_sort(names, &count);
+    SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(names, &count);
     for (size_t i = 0; permitted && i < count; i++) {
         permitted = sr_access_permits(access, caller, right, keys[i], (struct sr_bytes){0});
     }
-    sr_free(keys);
     return permitted;
 }
 

@@ -73,13 +73,12 @@ void sr_lease_read_pack(const struct sr_lease_read *read, struct sr_buf *body)
         return;
     }
     size_t count = 0;
-    struct sr_bytes *keys = sr_lease_names_sort(&read->search.names, &count);
+    SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(&read->search.names, &count);
     for (size_t i = 0; i < count; i++) {
         size_t content = sr_response_begin(body, SR_RESPONSE_BYTES(RESPONSE_KEYS));
         sr_buf_append(body, keys[i].data, keys[i].size);
         sr_response_end(body, content);
     }
-    sr_free(keys);
 }
 
 int64_t sr_lease_read_revision(const struct sr_lease_read *read)

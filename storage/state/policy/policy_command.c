@@ -221,9 +221,8 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
             SR_API_NONE) {
         return SR_OK;
     }
-    int status = replace_policy(step);
+    SR_TRY(replace_policy(step));
     describe_action(step, operation, action);
-    SR_TRY(status);
     return describe_version(step, operation);
 }
 
@@ -375,7 +374,7 @@ static int apply_elapse(struct step *step, uint64_t elapsed_ms)
  * So a busy CA does not displace the revocations of another. */
 static void forget_revocations(uint64_t *ids, size_t count)
 {
-    uint16_t *counts = sr_calloc(UINT16_MAX + 1, sizeof(*counts));
+    SR_AUTO_PTR(sr_free) uint16_t *counts = sr_calloc(UINT16_MAX + 1, sizeof(*counts));
     for (size_t i = 0; i < count; i++) {
         counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT]++;
     }
@@ -390,7 +389,6 @@ static void forget_revocations(uint64_t *ids, size_t count)
         counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]--;
         memmove(ids + oldest, ids + oldest + 1, (count - oldest - 1) * sizeof(*ids));
     }
-    sr_free(counts);
 }
 
 /* A revocation never waits: the CA has signed it. */
