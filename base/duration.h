@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define SR_DAY_MS         UINT64_C(86400000)
 #define SR_DURATION_CHARS 32
 
 /* Returns false if @text is not a duration, or overflows. Only "0" needs no unit. */

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "proto/command.h"
 #include "storage/audit/checkpoint.h"
@@ -19,8 +20,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
 
-#define DAY_MS UINT64_C(86400000)
-#define MS_NS  UINT64_C(1000000)
+#define MS_NS UINT64_C(1000000)
 
 /* Blocks are moved while the log exceeds this percentage of its budget. */
 #define MOVE_ABOVE_PERCENT 75
@@ -184,7 +184,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
     if (config->object_lock_mode != SR_TARGET_LOCK_NONE) {
-        options.retain_until_ms = sr_clock_wall_ms() + config->object_lock_days * DAY_MS;
+        options.retain_until_ms = sr_clock_wall_ms() + config->object_lock_days * SR_DAY_MS;
     }
     sr_audit_segment_name(&segment, name);
     sr_fingerprint(move->secret->public_key, fingerprint);

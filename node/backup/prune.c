@@ -17,14 +17,13 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
 #include "node/backup/retention.h"
 #include "proto/command.h"
 #include "storage/state/audit/audit.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 /* Incomplete uploads older than this are considered abandoned. */
 #define CLEAN_AGE_MS UINT64_C(86400000)
@@ -214,7 +213,7 @@ static bool is_locked(const struct prune *prune, const struct sr_target_object *
 {
     const struct sr_config_target *config = prune->job->config;
     return config->object_lock_mode != SR_TARGET_LOCK_NONE &&
-           object->modified_ms + config->object_lock_days * DAY_MS >= prune->now_ms;
+           object->modified_ms + config->object_lock_days * SR_DAY_MS >= prune->now_ms;
 }
 
 /* Backups up to the returned sequence predate this cluster's chain: they were found when the chain
@@ -254,7 +253,7 @@ static int each_orphan(void *arg, const struct sr_target_object *object, struct 
 static bool is_expired(const struct prune *prune, const struct sr_target_object *object)
 {
     uint64_t days = prune->job->context->config->retention.incremental_days;
-    return object->modified_ms > 0 && object->modified_ms + days * DAY_MS < prune->now_ms &&
+    return object->modified_ms > 0 && object->modified_ms + days * SR_DAY_MS < prune->now_ms &&
            !is_locked(prune, object);
 }
 

@@ -9,8 +9,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/duration.h"
 
-#define DAY_MS       UINT64_C(86400000)
 #define MISSING_DAYS 7
 
 /* Days, months and years have numbers. Two times in the same one have the same number. */
@@ -134,7 +134,7 @@ static void keep_periods(struct sr_retained *list, size_t count, enum period per
 static size_t find_base(const struct sr_config_backup *config, const struct sr_retained *list,
                         size_t count, uint64_t now_ms)
 {
-    uint64_t window_ms = config->retention.incremental_days * DAY_MS;
+    uint64_t window_ms = config->retention.incremental_days * SR_DAY_MS;
     for (size_t i = count; i > 0; i--) {
         if (is_good(&list[i - 1]) && list[i - 1].time_ms + window_ms <= now_ms) {
             return i - 1;
@@ -201,7 +201,7 @@ static void keep_despite_skew(const struct sr_config_backup *config, struct sr_r
 {
     SR_AUTO_PTR(sr_free) struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
     size_t past_count = 0;
-    for (; past_count < count && list[past_count].time_ms / DAY_MS <= now_ms / DAY_MS;
+    for (; past_count < count && list[past_count].time_ms / SR_DAY_MS <= now_ms / SR_DAY_MS;
          past_count++) {
         past[past_count] = list[past_count];
     }
@@ -229,7 +229,7 @@ size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_reta
     keep_locked(config, list, count, now_ms);
     for (size_t i = 0; i < count; i++) {
         if (list[i].missing_ms != 0) {
-            list[i].keep = list[i].missing_ms + MISSING_DAYS * DAY_MS > now_ms;
+            list[i].keep = list[i].missing_ms + MISSING_DAYS * SR_DAY_MS > now_ms;
         }
         removable += list[i].keep ? 0 : 1;
     }

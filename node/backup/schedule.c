@@ -6,10 +6,10 @@
 #include "node/backup/schedule.h"
 
 #include "base/check.h"
+#include "base/duration.h"
 
-#define DAY_MS UINT64_C(86400000)
 /* A clock that was never set shows 1970. Nothing is scheduled before it is set. */
-#define EARLIEST_MS (8 * DAY_MS)
+#define EARLIEST_MS (8 * SR_DAY_MS)
 
 /* Clusters with similar ids must get different shifts. */
 static uint64_t mix_bits(uint64_t id)
@@ -32,7 +32,7 @@ void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backu
     }
     schedule->times_count = config->full_times_count;
     sr_check(schedule->times_count > 0 || schedule->interval_ms > 0);
-    uint64_t period_ms = schedule->times_count > 0 ? DAY_MS : schedule->interval_ms;
+    uint64_t period_ms = schedule->times_count > 0 ? SR_DAY_MS : schedule->interval_ms;
     uint64_t jitter_ms = config->jitter_ms < period_ms ? config->jitter_ms : period_ms - 1;
     schedule->shift_ms = mix_bits(cluster_id) % (jitter_ms + 1);
 }
@@ -40,25 +40,25 @@ void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backu
 /* The last configured time at or before @at_ms, without the shift. */
 static uint64_t last_time(const struct sr_schedule *schedule, uint64_t at_ms)
 {
-    uint64_t midnight_ms = at_ms - at_ms % DAY_MS;
+    uint64_t midnight_ms = at_ms - at_ms % SR_DAY_MS;
     for (unsigned i = schedule->times_count; i > 0; i--) {
         uint64_t time_ms = midnight_ms + schedule->times_ms[i - 1];
         if (time_ms <= at_ms) {
             return time_ms;
         }
     }
-    return midnight_ms - DAY_MS + schedule->times_ms[schedule->times_count - 1];
+    return midnight_ms - SR_DAY_MS + schedule->times_ms[schedule->times_count - 1];
 }
 
 static uint64_t next_time(const struct sr_schedule *schedule, uint64_t at_ms)
 {
-    uint64_t midnight_ms = at_ms - at_ms % DAY_MS;
+    uint64_t midnight_ms = at_ms - at_ms % SR_DAY_MS;
     for (unsigned i = 0; i < schedule->times_count; i++) {
         if (midnight_ms + schedule->times_ms[i] > at_ms) {
             return midnight_ms + schedule->times_ms[i];
         }
     }
-    return midnight_ms + DAY_MS + schedule->times_ms[0];
+    return midnight_ms + SR_DAY_MS + schedule->times_ms[0];
 }
 
 uint64_t sr_schedule_last(const struct sr_schedule *schedule, uint64_t now_ms)

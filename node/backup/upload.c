@@ -5,9 +5,8 @@
  */
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "node/backup/attempt.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 /* ---- The sink ---- */
 
@@ -116,7 +115,7 @@ int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err)
     }
     attempt->started_ms = sr_clock_wall_ms();
     if (job->config->object_lock_mode != SR_TARGET_LOCK_NONE) {
-        attempt->locked_until_ms = attempt->started_ms + job->config->object_lock_days * DAY_MS;
+        attempt->locked_until_ms = attempt->started_ms + job->config->object_lock_days * SR_DAY_MS;
     }
     return attempt_at_target(attempt,
                              sr_key_uploader_ensure(&job->keys, job->kind == SR_ARCHIVE_FULL, err));

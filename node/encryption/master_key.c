@@ -5,13 +5,12 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
+#include "base/duration.h"
 #include "base/file.h"
 #include "node/datadir/rewrap_request.h"
 #include "node/encryption/internal.h"
 #include "proto/file_names.h"
 #include "storage/state/audit/audit.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
                              struct sr_err *err)
@@ -170,6 +169,6 @@ int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
     }
     SR_TRY(sr_rotation_check_source(rotation, err));
     SR_TRY(sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err));
-    rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + DAY_MS;
+    rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + SR_DAY_MS;
     return SR_OK;
 }

@@ -57,8 +57,8 @@ int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_pru
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
     size_t size = 0;
-    SR_TRY(sr_signed_open(PRUNE_RECORD_LABEL, (struct sr_bytes){document.data, document.len},
-                          &payload, &size, ret->signer, err));
+    SR_TRY(sr_signed_open(PRUNE_RECORD_LABEL, sr_bytes_from(document), &payload, &size, ret->signer,
+                          err));
     if (size != PRUNE_RECORD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "edited: invalid prune record size %zu", size);
     }

@@ -7,13 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/duration.h"
 #include "client/cli/cluster/init_files.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/text.h"
 #include "proto/member.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 /* Adds the node that @text describes. Returns why it is invalid, or NULL. */
 static const char *add_node(struct plan *plan, const char *text, bool is_standby)
@@ -150,20 +149,20 @@ static void prompt_missing(struct plan *plan)
 
 static int read_plan(const struct command_context *ctx, struct plan *plan)
 {
-    *plan = (struct plan){.name = option_text(ctx, "--name", ""),
-                          .out = option_text(ctx, "--out", NULL),
-                          .ipv6 = option_is_set(ctx, "--ipv6"),
-                          .service = option_text(ctx, "--service", NULL),
-                          .backup = option_text(ctx, "--backup", NULL),
-                          .region = option_text(ctx, "--region", NULL),
-                          .endpoint = option_text(ctx, "--endpoint", NULL),
-                          .credentials = option_text(ctx, "--credentials", NULL),
-                          .ca_certificate = option_text(ctx, "--ca-cert", NULL),
-                          .ca_key = option_text(ctx, "--ca-key", NULL),
-                          .policy.audit = true,
-                          .policy.audit_retention_ms =
-                              (uint64_t)option_number(ctx, "--audit-days", 0) * DAY_MS,
-                          .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * DAY_MS};
+    *plan = (struct plan){
+        .name = option_text(ctx, "--name", ""),
+        .out = option_text(ctx, "--out", NULL),
+        .ipv6 = option_is_set(ctx, "--ipv6"),
+        .service = option_text(ctx, "--service", NULL),
+        .backup = option_text(ctx, "--backup", NULL),
+        .region = option_text(ctx, "--region", NULL),
+        .endpoint = option_text(ctx, "--endpoint", NULL),
+        .credentials = option_text(ctx, "--credentials", NULL),
+        .ca_certificate = option_text(ctx, "--ca-cert", NULL),
+        .ca_key = option_text(ctx, "--ca-key", NULL),
+        .policy.audit = true,
+        .policy.audit_retention_ms = (uint64_t)option_number(ctx, "--audit-days", 0) * SR_DAY_MS,
+        .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * SR_DAY_MS};
     const char *node = NULL;
     while ((node = option_at(ctx, "--node", plan->count)) != NULL) {
         const char *error = add_node(plan, node, false);

@@ -10,9 +10,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/duration.h"
 #include "storage/encryption/archive_key.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 enum period { DAY, MONTH, YEAR, PERIODS };
 
@@ -37,13 +36,13 @@ static uint64_t period_start(enum period period, uint64_t time_ms, unsigned coun
 /* The longest time between two full backups. */
 static uint64_t interval_ms(const struct sr_config_backup *config)
 {
-    return config->full_interval_ms > 0 ? config->full_interval_ms : DAY_MS;
+    return config->full_interval_ms > 0 ? config->full_interval_ms : SR_DAY_MS;
 }
 
 /* The time until which a point-in-time restore can need data written at @time_ms. */
 static uint64_t window_end(const struct sr_config_backup *config, uint64_t time_ms)
 {
-    return time_ms + config->retention.incremental_days * DAY_MS + 2 * interval_ms(config);
+    return time_ms + config->retention.incremental_days * SR_DAY_MS + 2 * interval_ms(config);
 }
 
 static const struct sr_config_target *find_target(const struct sr_config_backup *config,
@@ -105,7 +104,7 @@ static void add_incremental(struct sr_readable_backups *readable,
     Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
     uint64_t locked_ms = target == NULL || target->object_lock_days == 0
                              ? 0
-                             : erasure->time_ms + (target->object_lock_days + 1) * DAY_MS;
+                             : erasure->time_ms + (target->object_lock_days + 1) * SR_DAY_MS;
     backup.target = chain->target;
     backup.revision = erasure->revision;
     backup.expires_ms = target == NULL ? 0 : later(locked_ms, window_end(config, erasure->time_ms));
@@ -125,7 +124,7 @@ static void add_related(struct sr_readable_backups *readable, const struct sr_co
     backup.cluster_id = related->cluster_id;
     if (target != NULL && related->adopted) {
         newest.started_ms = related->newest_ms;
-        newest.locked_until_ms = related->newest_ms + (target->object_lock_days + 1) * DAY_MS;
+        newest.locked_until_ms = related->newest_ms + (target->object_lock_days + 1) * SR_DAY_MS;
         backup.expires_ms = related->retire ? newest.locked_until_ms : expiry(config, &newest, 0);
     }
     if (related->backups > 0) {

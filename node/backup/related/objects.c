@@ -9,12 +9,12 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/duration.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/related/related.h"
 #include "node/backup/retention.h"
 #include "storage/backup/subject_keys.h"
 
-#define DAY_MS    UINT64_C(86400000)
 #define BATCH_MAX 256
 /* Later full backups are considered once earlier ones are deleted. */
 #define FULL_BACKUPS_MAX ((size_t)4 * SR_BACKUP_ENTRIES_MAX)
@@ -176,7 +176,7 @@ static int add_to_batch(void *arg, const struct sr_target_object *object, struct
         return SR_OK;
     }
     bool is_expired = parts.revision < deletion->incremental_before &&
-                      object->modified_ms + days * DAY_MS < deletion->now_ms;
+                      object->modified_ms + days * SR_DAY_MS < deletion->now_ms;
     if (!is_expired && !deletion->related->retire) {
         return SR_LIMIT;
     }

@@ -5,13 +5,12 @@
  */
 #include <string.h>
 
+#include "base/duration.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 /* ---- Checkpoints ---- */
 
@@ -181,7 +180,7 @@ static int sign_expired(struct sr_store *store, uint64_t now_ms, uint64_t retent
 int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
                                uint64_t until_max, struct sr_buf *out, struct sr_err *err)
 {
-    uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
+    uint64_t slack_ms = retention_ms / 16 < SR_DAY_MS ? retention_ms / 16 : SR_DAY_MS;
     if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
         return SR_OK;
     }

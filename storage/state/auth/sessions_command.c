@@ -8,11 +8,10 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/duration.h"
 #include "proto/limits.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/users_command.h"
-
-#define DAY_MS UINT64_C(86400000)
 
 /* ---- Sessions ---- */
 
@@ -52,8 +51,8 @@ static bool is_long_expired(const Strongroom__Session *session, const void *arg)
     const struct expiry_check *expiry_check = arg;
     uint64_t idle_ms = time_since(session->used_ms, expiry_check->wall_ms);
     uint64_t age_ms = time_since(session->login_ms, expiry_check->wall_ms);
-    return idle_ms > expiry_check->rules->token_idle_timeout_ms + DAY_MS ||
-           age_ms > expiry_check->rules->token_max_age_ms + DAY_MS;
+    return idle_ms > expiry_check->rules->token_idle_timeout_ms + SR_DAY_MS ||
+           age_ms > expiry_check->rules->token_max_age_ms + SR_DAY_MS;
 }
 
 /* Evicts a session if needed to add one for @user. The list is ordered oldest first. */

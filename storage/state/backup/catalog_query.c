@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/duration.h"
 #include "proto/limits.h"
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
@@ -130,8 +131,6 @@ uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const cha
     return chain != NULL && chain->prefix_id != 0 ? chain->prefix_id : cluster_id;
 }
 
-#define DAY_MS UINT64_C(86400000)
-
 int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
 {
     int64_t lowest = INT64_MAX;
@@ -147,7 +146,7 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
         const Strongroom__BackupChain *last =
             incremental != NULL && incremental->last_sequence > 0 ? incremental : full;
         if (full->kind == SR_ARCHIVE_FULL && last->last_sequence > 0 &&
-            last->finished_ms + DAY_MS >= newest_ms && last->until_revision < lowest) {
+            last->finished_ms + SR_DAY_MS >= newest_ms && last->until_revision < lowest) {
             lowest = last->until_revision;
         }
     }
