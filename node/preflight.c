@@ -23,6 +23,7 @@
 #include "node/preflight.h"
 #include "node/storage.h"
 #include "proto/file_names.h"
+#include "proto/message.h"
 #include "storage/target/credentials.h"
 
 /* Logs a finding, and stores it in @first unless that is already set. */
@@ -158,7 +159,7 @@ static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir,
     int status = sr_joined_read(config->data_dir, &joined, err);
     if (status == SR_OK) {
         status = sr_joined_apply(config, joined, err);
-        strongroom__join_reply__free_unpacked(joined, NULL);
+        sr_message_free(joined);
     }
     if (status == SR_OK || status == SR_NOT_FOUND) {
         status = sr_datadir_check(config, ret_dir, err);

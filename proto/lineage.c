@@ -97,7 +97,7 @@ Strongroom__Lineage *sr_lineage_copy(const Strongroom__Lineage *lineage)
 void sr_lineage_free(Strongroom__Lineage *lineage)
 {
     if (lineage != NULL) {
-        strongroom__lineage__free_unpacked(lineage, NULL);
+        sr_message_free(lineage);
     }
 }
 

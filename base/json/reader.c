@@ -87,7 +87,7 @@ static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tre
     memset(copy.data + begin, ' ', end - begin);
     memcpy(copy.data + begin + 1, PLACEHOLDER_TEXT, sizeof(PLACEHOLDER_TEXT) - 1);
     tree->large = (struct sr_bytes){text.data + begin, end - begin};
-    tree->root = load_tree((struct sr_bytes){copy.data, copy.size}, error);
+    tree->root = load_tree(sr_buf_bytes(&copy), error);
 }
 
 static const char *reason_of(const json_error_t *error)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "proto/message.h"
 #include "storage/encryption/signed.h"
 
 /* ---- Single backups ---- */
@@ -114,7 +115,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
         sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
         sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
                             &ignored) == SR_OK;
-    strongroom__restore_test_result__free_unpacked(result, NULL);
+    sr_message_free(result);
     return is_own;
 }
 

@@ -107,7 +107,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     Strongroom__JoinReply *joined = sr_message_copy(&reply->base);
     int status = sr_joined_check(joined, err);
     if (status != SR_OK) {
-        strongroom__join_reply__free_unpacked(joined, NULL);
+        sr_message_free(joined);
         return status;
     }
     *ret = joined;
@@ -211,19 +211,13 @@ int sr_join_reserved(const struct sr_config *config, struct sr_bulk_options memb
     if (status == SR_OK) {
         log_joined(joined);
     }
-    strongroom__join_reply__free_unpacked(joined, NULL);
+    sr_message_free(joined);
     return status;
 }
 
-static void free_reply(Strongroom__JoinReply *reply)
-{
-    strongroom__join_reply__free_unpacked(reply, NULL);
-}
-SR_DEFINE_AUTO_PTR(free_reply, Strongroom__JoinReply *);
-
 int sr_join(struct sr_config *config, struct sr_err *err)
 {
-    SR_AUTO_PTR(free_reply) Strongroom__JoinReply *joined = NULL;
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
     int status = sr_joined_read(config->data_dir, &joined, err);
     if (status == SR_NOT_FOUND && sr_file_exists(config->data_dir, SR_FILE_FORMAT)) {
         return SR_OK;

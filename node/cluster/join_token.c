@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/hex.h"
+#include "base/secret.h"
 
 void sr_token_make(const uint8_t secret[SR_TOKEN_SECRET_BYTES], uint64_t member,
                    char ret_text[SR_TOKEN_TEXT_BYTES + 1])
@@ -23,7 +24,7 @@ void sr_token_make(const uint8_t secret[SR_TOKEN_SECRET_BYTES], uint64_t member,
                  NULL &&
              size == sizeof(code));
     sr_hex(code, sizeof(code), ret_text);
-    explicit_bzero(code, sizeof(code));
+    sr_secret_wipe(code, sizeof(code));
 }
 
 void sr_token_claim(const uint8_t key[SR_TOKEN_KEY_BYTES], const char *text, size_t size,
@@ -35,7 +36,7 @@ void sr_token_claim(const uint8_t key[SR_TOKEN_KEY_BYTES], const char *text, siz
     sr_buf_append(&both, key, SR_TOKEN_KEY_BYTES);
     sr_token_hash(text, size, sr_buf_extend(&both, SR_TOKEN_HASH_BYTES));
     sr_token_hash((const char *)both.data, both.size, ret_hash);
-    explicit_bzero(both.data, both.size);
+    sr_secret_wipe(both.data, both.size);
 }
 
 void sr_token_hash(const char *text, size_t size, uint8_t ret_hash[SR_TOKEN_HASH_BYTES])

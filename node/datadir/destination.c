@@ -129,12 +129,12 @@ static int for_each_entry(const struct sr_destination *dest, const char *dir,
                                       const char *name, void *arg, struct sr_err *err),
                           void *arg, struct sr_err *err)
 {
-    int status = SR_OK;
     DIR *stream = opendir(dir);
     if (stream == NULL) {
         return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", dir);
     }
     errno = 0;
+    int status = SR_OK;
     for (const struct dirent *entry = readdir(stream); entry != NULL && status == SR_OK;
          entry = readdir(stream)) {
         status = is_ignored(dest, entry->d_name) ? SR_OK : call(dest, dir, entry->d_name, arg, err);

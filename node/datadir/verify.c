@@ -8,6 +8,7 @@
 #include "node/datadir/format.h"
 #include "node/datadir/joined.h"
 #include "proto/file_names.h"
+#include "proto/message.h"
 
 static int verify_format(const struct sr_datadir *dir, struct sr_err *err)
 {
@@ -28,7 +29,7 @@ static int verify_joined(const struct sr_datadir *dir, struct sr_err *err)
     if (status == SR_NOT_FOUND || (status == SR_OK && joined->member_id != dir->member_id)) {
         status = sr_err_set(err, SR_CORRUPT, "%s/joined was removed or replaced", dir->path);
     }
-    strongroom__join_reply__free_unpacked(joined, NULL);
+    sr_message_free(joined);
     return status;
 }
 

@@ -20,7 +20,7 @@ static struct sr_statement statement_of(enum sr_statement_kind kind, uint64_t cl
     sr_buf_append_u64(&text, cluster_id);
     sr_buf_append_u64(&text, member_id);
     sr_message_append(&text, message);
-    sr_check(sr_sha256((struct sr_bytes){text.data, text.size}, statement.digest, NULL) == SR_OK);
+    sr_check(sr_sha256(sr_buf_bytes(&text), statement.digest, NULL) == SR_OK);
     return statement;
 }
 

@@ -451,7 +451,7 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
     rpc_loop_log_client(connection->loop, "call rejected",
                         sr_stream_peer_address(connection->stream),
                         "too many open calls for the memory budget");
-    if (grpc_is_content_type((struct sr_bytes){call->content_type.data, call->content_type.size})) {
+    if (grpc_is_content_type(sr_buf_bytes(&call->content_type))) {
         rpc_respond_status(
             call, "200", SR_GRPC_RESOURCE_EXHAUSTED,
             share_error != NULL

@@ -76,8 +76,7 @@ static void submit_request(struct rpc_http1 *http1)
     size_t count = 2;
     headers[0] =
         rpc_copied_header(":method", sr_bytes_of(llhttp_method_name(http1->parser.method)));
-    headers[1] =
-        rpc_copied_header(":path", (struct sr_bytes){http1->target.data, http1->target.size});
+    headers[1] = rpc_copied_header(":path", sr_buf_bytes(&http1->target));
     for (size_t i = 0; i < http1->header_count; i++) {
         const struct http1_header *header = &http1->headers[i];
         if (is_named(http1, header, "expect")) {

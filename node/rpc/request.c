@@ -85,7 +85,7 @@ static bool decompress(struct rpc_call *call)
 {
     struct sr_buf message = {0};
     struct sr_err err = {0};
-    int status = grpc_inflate((struct sr_bytes){call->body.data, call->body.size}, &message,
+    int status = grpc_inflate(sr_buf_bytes(&call->body), &message,
                               call->connection->loop->rpc->message_bytes_max, &err);
     rpc_budget_inflated(call, message.size);
     sr_buf_wipe(&call->body); /* it may contain a password; is_secret is not set yet */
@@ -125,7 +125,7 @@ static void dispatch_call(struct rpc_call *call)
     }
     rpc_budget_dispatch(call);
     call->state = RPC_CALL_DISPATCHED;
-    call->call.message = (struct sr_bytes){call->body.data, call->body.size};
+    call->call.message = sr_buf_bytes(&call->body);
     loop->handler.on_call(loop->handler.arg, &call->call);
 }
 
@@ -279,7 +279,7 @@ static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct s
     sr_buf_clear(plain);
     if (call->json != NULL) {
         bool ok = rpc_web_unpack(call, *message, plain);
-        *message = (struct sr_bytes){plain->data, plain->size};
+        *message = sr_buf_bytes(plain);
         return ok;
     }
     if (call->prefix[0] == 0) {
@@ -291,7 +291,7 @@ static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct s
                         err.text);
         return false;
     }
-    *message = (struct sr_bytes){plain->data, plain->size};
+    *message = sr_buf_bytes(plain);
     return true;
 }
 

@@ -162,7 +162,7 @@ static void parse_page_bytes(struct rpc_call *call, struct sr_bytes value)
 static bool attribute(struct rpc_call *call, enum sr_attribution_field field, struct sr_bytes value)
 {
     bool is_valid = sr_attribution_add(&call->attribution, field, value);
-    call->call.attribution = (struct sr_bytes){call->attribution.data, call->attribution.size};
+    call->call.attribution = sr_buf_bytes(&call->attribution);
     return is_valid;
 }
 
@@ -186,8 +186,8 @@ static void attribute_base64(struct rpc_call *call, enum sr_attribution_field fi
                              struct sr_bytes value)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    call->attribution_malformed |= !sr_base64_decode(value, &text) ||
-                                   !attribute(call, field, (struct sr_bytes){text.data, text.size});
+    call->attribution_malformed |=
+        !sr_base64_decode(value, &text) || !attribute(call, field, sr_buf_bytes(&text));
 }
 
 static void parse_on_behalf_of_bin(struct rpc_call *call, struct sr_bytes value)

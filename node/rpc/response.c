@@ -154,10 +154,9 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_
     }
     SR_AUTO(sr_buf_close) struct sr_buf encoded = {0};
     grpc_encode_message(&encoded, text);
-    nghttp2_nv headers[] = {
-        constant_header(":status", http_status), content_type_header(call),
-        constant_header("grpc-status", code_texts[code]),
-        rpc_copied_header("grpc-message", (struct sr_bytes){encoded.data, encoded.size})};
+    nghttp2_nv headers[] = {constant_header(":status", http_status), content_type_header(call),
+                            constant_header("grpc-status", code_texts[code]),
+                            rpc_copied_header("grpc-message", sr_buf_bytes(&encoded))};
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
                                                          headers, encoded.size == 0 ? 3 : 4, NULL));
 }
@@ -313,7 +312,7 @@ bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
     }
     size_t before = begin_adding(call);
     if (call->is_web) {
-        rpc_web_put_message(call, (struct sr_bytes){message->data, message->size});
+        rpc_web_put_message(call, sr_buf_bytes(message));
     } else {
         sr_buf_append_u8(&call->reply, 0); /* not compressed */
         sr_buf_append_u32(&call->reply, (uint32_t)message->size);

@@ -124,7 +124,7 @@ int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoin
 
 void sr_audit_checkpoint_close(struct sr_audit_checkpoint *checkpoint)
 {
-    strongroom__v1__audit_checkpoint__free_unpacked(checkpoint->message, NULL);
+    sr_message_free(checkpoint->message);
     checkpoint->message = NULL;
 }
 

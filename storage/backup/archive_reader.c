@@ -87,8 +87,7 @@ static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive
     uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
     SR_AUTO_SECRET_FREE(archive_key, SR_KEY_BYTES);
     SR_TRY(keys->unwrap(keys->arg, wrapped, context, archive_key, err));
-    return sr_archive_cipher_init(&reader->cipher, archive_key,
-                                  (struct sr_bytes){packed->data, packed->size}, err);
+    return sr_archive_cipher_init(&reader->cipher, archive_key, sr_buf_bytes(packed), err);
 }
 
 static int open_zstd(struct sr_archive_reader *reader, struct sr_err *err)

@@ -52,8 +52,7 @@ static int make_header(const struct sr_archive_header *header, const struct sr_a
 
     sr_random_bytes(salt, sizeof(salt));
     sr_archive_header_pack(header, salt, out);
-    SR_TRY(
-        keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err));
+    SR_TRY(keys->wrap(keys->arg, archive_key, sr_buf_bytes(out), &wrapped, err));
     if (wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT, "wrapped keys are too large: %zu bytes", wrapped.size);
     }
@@ -73,8 +72,7 @@ static int begin_archive(struct writer *writer, struct sr_archive_header *header
     sr_random_bytes(header->id, sizeof(header->id));
     sr_archive_check_begin(&writer->check, header);
     SR_TRY(make_header(header, keys, archive_key, &packed, err));
-    SR_TRY(sr_archive_cipher_init(&writer->cipher, archive_key,
-                                  (struct sr_bytes){packed.data, packed.size}, err));
+    SR_TRY(sr_archive_cipher_init(&writer->cipher, archive_key, sr_buf_bytes(&packed), err));
     return put_bytes(writer, packed.data, packed.size, err);
 }
 

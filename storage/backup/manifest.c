@@ -334,8 +334,7 @@ static int sign(const char *label, const ProtobufCMessage *message,
 {
     SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     sr_message_append(&payload, message);
-    return sr_signed_pack(label, seed, (struct sr_bytes){payload.data, payload.size}, ret_file,
-                          err);
+    return sr_signed_pack(label, seed, sr_buf_bytes(&payload), ret_file, err);
 }
 
 int sr_manifest_sign(const Strongroom__Manifest *manifest, const uint8_t seed[SR_SIGNING_BYTES],
@@ -570,7 +569,7 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id,
     }
     status = check_test_result(result, cluster_id, err);
     if (status != SR_OK) {
-        strongroom__restore_test_result__free_unpacked(result, NULL);
+        sr_message_free(result);
         return status;
     }
     *ret = result;

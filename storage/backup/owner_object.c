@@ -49,8 +49,7 @@ int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
     sr_message_append(&payload, &body.base);
-    SR_TRY(sr_signed_pack(LABEL, secret->signing_seed,
-                          (struct sr_bytes){payload.data, payload.size}, &file, err));
+    SR_TRY(sr_signed_pack(LABEL, secret->signing_seed, sr_buf_bytes(&payload), &file, err));
     /* Another member may be storing the same version. */
     name_of((struct sr_owner_version){body.epoch, body.cluster_id, body.heartbeat}, name);
     return sr_target_put_bytes(target, name, file.data, file.size,
@@ -157,8 +156,8 @@ int sr_owner_read(struct sr_target *target, struct sr_owner *ret, struct sr_err 
 
 void sr_owner_close(struct sr_owner *owner)
 {
-    strongroom__lineage__free_unpacked(owner->lineage, NULL);
-    strongroom__owner_object__free_unpacked(owner->body, NULL);
+    sr_message_free(owner->lineage);
+    sr_message_free(owner->body);
     owner->lineage = NULL;
     owner->body = NULL;
 }

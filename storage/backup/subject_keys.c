@@ -96,7 +96,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     char object[SR_TARGET_NAME_MAX];
     SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     size_t ciphertext_size = file->size;
-    SR_TRY(sr_sha256((struct sr_bytes){file->data, file->size}, digest, err));
+    SR_TRY(sr_sha256(sr_buf_bytes(file), digest, err));
     signers.manifest.kind = SR_ARCHIVE_FULL;
     sr_signers_fill(&signers, catalog, secret->public_key);
     (void)snprintf(object, sizeof(object), "%s", name);
@@ -106,8 +106,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
     sr_message_append(&payload, &body.base);
-    int status = sr_signed_pack(LABEL, secret->signing_seed,
-                                (struct sr_bytes){payload.data, payload.size}, file, err);
+    int status = sr_signed_pack(LABEL, secret->signing_seed, sr_buf_bytes(&payload), file, err);
     sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
     return status;
 }
@@ -162,7 +161,7 @@ static int check_body(const Strongroom__SubjectKeys *body, const char *name,
     if (strcmp(body->object, name) != 0) {
         return sr_err_set(err, SR_CORRUPT, "swapped: it was signed under another name");
     }
-    SR_TRY(sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err));
+    SR_TRY(sr_sha256(sr_buf_bytes(ciphertext), digest, err));
     if (body->sha256.len != sizeof(digest) ||
         memcmp(digest, body->sha256.data, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "edited: the content does not match the signed hash");

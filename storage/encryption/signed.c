@@ -41,8 +41,7 @@ int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], stru
     uint8_t signature[SR_SIGNATURE_BYTES];
     uint8_t public_key[SR_CURVE_KEY_BYTES];
     make_message(label, payload, &message);
-    int status =
-        sr_ed25519_sign(seed, (struct sr_bytes){message.data, message.size}, signature, err);
+    int status = sr_ed25519_sign(seed, sr_buf_bytes(&message), signature, err);
     sr_buf_close(&message);
     SR_TRY(status);
     SR_TRY(sr_ed25519_public(seed, public_key, err));
@@ -110,9 +109,8 @@ static int check_document(const char *label, const Strongroom__SignedDocument *d
                           "edited: the document is malformed or not canonically encoded");
     }
     make_message(label, sr_bytes_from(document->payload), &message);
-    int status =
-        sr_ed25519_verify(document->public_key.data, (struct sr_bytes){message.data, message.size},
-                          document->signature.data, err);
+    int status = sr_ed25519_verify(document->public_key.data, sr_buf_bytes(&message),
+                                   document->signature.data, err);
     sr_buf_close(&message);
     return status == SR_CORRUPT
                ? sr_err_set(err, SR_CORRUPT, "edited: the signature does not match the content")

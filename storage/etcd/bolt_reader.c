@@ -247,7 +247,7 @@ static int walk_tree(struct walk *walk, uint64_t id, size_t level, struct sr_err
     }
     SR_TRY(read_node(walk->reader, id, level, err));
     const struct sr_buf *node = &walk->reader->nodes[level];
-    return walk_page(walk, (struct sr_bytes){node->data, node->size}, id, level, err);
+    return walk_page(walk, sr_buf_bytes(node), id, level, err);
 }
 
 int sr_bolt_reader_each(struct sr_bolt_reader *reader, const char *name, sr_bolt_pair *each,

@@ -56,7 +56,7 @@ static int add_version(struct export *export, struct sr_snapshot_version *versio
     uint8_t name[ETCD_TOMBSTONE_BYTES];
     size_t size = etcd_pair_pack(version, name, &export->value);
     return sr_bolt_writer_add(export->writer, (struct sr_bytes){name, size},
-                              (struct sr_bytes){export->value.data, export->value.size}, err);
+                              sr_buf_bytes(&export->value), err);
 }
 
 static int collect_leases(struct export *export, struct sr_bytes chunk, struct sr_err *err)

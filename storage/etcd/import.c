@@ -314,8 +314,7 @@ static int stage_header(struct importer *importer, struct sr_err *err)
                                                   .compact_revision = -1,
                                                   .timeline.commit_ms = importer->time_ms,
                                                   .leases_granted = leases}};
-    header.system_records[SR_SYSTEM_USERS].packed =
-        (struct sr_bytes){importer->users.data, importer->users.size};
+    header.system_records[SR_SYSTEM_USERS].packed = sr_buf_bytes(&importer->users);
     sr_snapshot_header_pack(&header, &importer->chunk);
     return stage_chunk(importer, err);
 }
@@ -410,8 +409,7 @@ static int import_file(struct importer *importer, struct sr_staged_result *ret, 
     SR_TRY(open_file(importer, err));
     SR_TRY(scan_metadata(importer, err));
     SR_TRY(subjects_open(&importer->subjects, importer->import, err));
-    options->subject_keys =
-        (struct sr_bytes){importer->subjects.keys.data, importer->subjects.keys.size};
+    options->subject_keys = sr_buf_bytes(&importer->subjects.keys);
     importer->time_ms = options->origin.time_ms;
     options->limits_leases = true;
     options->from_cluster_id = CLUSTER_ID;

@@ -43,7 +43,7 @@ static int decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher
     sr_buf_clear(out);
     int status =
         sr_decompress(&decoder->decompressor, item->value, item->version.plain_size, out, err);
-    item->value = (struct sr_bytes){out->data, out->size};
+    item->value = sr_buf_bytes(out);
     return status;
 }
 

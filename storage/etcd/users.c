@@ -27,8 +27,7 @@ static int add_message(struct sr_bolt_writer *writer, const char *name,
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     sr_message_append(&packed, message);
-    return sr_bolt_writer_add(writer, sr_bytes_of(name),
-                              (struct sr_bytes){packed.data, packed.size}, err);
+    return sr_bolt_writer_add(writer, sr_bytes_of(name), sr_buf_bytes(&packed), err);
 }
 
 static ProtobufCBinaryData data_of(char *text)

@@ -212,8 +212,7 @@ static int remove_tombstone(struct batch *batch, const struct event *event,
     }
 
     SR_TRY(remove_version(batch, event->key.encrypted_name_size, version, err));
-    SR_TRY(sr_links_prune(&store->lmdb, &store->decryptor, batch->idx,
-                          (struct sr_bytes){links.data, links.size}, err));
+    SR_TRY(sr_links_prune(&store->lmdb, &store->decryptor, batch->idx, sr_buf_bytes(&links), err));
     batch->links += links.size / SR_LINK_BYTES;
     return SR_OK;
 }

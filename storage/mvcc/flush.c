@@ -46,8 +46,8 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
     struct sr_table_digests *digests = &flush->store->lmdb.digests;
     digests->sums[SR_DIGEST_LOG] +=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
-    return sr_record_append(&flush->store->lmdb, cursor, version,
-                            (struct sr_bytes){flush->scratch.data, flush->scratch.size}, err);
+    return sr_record_append(&flush->store->lmdb, cursor, version, sr_buf_bytes(&flush->scratch),
+                            err);
 }
 
 static int put_log(struct flush *flush, struct sr_err *err)
@@ -102,8 +102,7 @@ static int fill(struct flush *flush, struct sr_err *err)
     }
     if (store->incoming.size > 0) {
         SR_TRY(sr_meta_put_encrypted(&store->lmdb, flush->txn, "incoming",
-                                     (struct sr_bytes){store->incoming.data, store->incoming.size},
-                                     err));
+                                     sr_buf_bytes(&store->incoming), err));
     }
     sr_state_pack(packed, &flush->state, &flush->compaction, flush->index_buffer.indexed);
     return sr_meta_put_state(&store->lmdb, flush->txn, (struct sr_bytes){packed, sizeof(packed)},
@@ -241,7 +240,6 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
                           .index_buffer = store->index_buffer,
                           .events_max = events_max};
     int64_t limit;
-    int status = SR_OK;
 
     pthread_mutex_lock(&store->mutex);
     flush.memtable = with_memtable ? store->frozen : NULL;
@@ -260,12 +258,11 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
     if (*ret_again) {
         flush.memtable = NULL;
     }
-    status = flush_once(&flush, err);
+    int status = flush_once(&flush, err);
     sr_buf_close(&flush.scratch);
-    if (status == SR_OK) {
-        finish_flush(&flush);
-    }
-    return status;
+    SR_TRY(status);
+    finish_flush(&flush);
+    return SR_OK;
 }
 
 int sr_store_flush(struct sr_store *store, struct sr_err *err)

@@ -63,10 +63,10 @@ static int load_entry(struct lmdb_scan *scan, const MDB_val *key, const MDB_val 
 /* Decrypts the name at the current position, which the scan then returns. */
 static int decode_name(struct lmdb_scan *scan)
 {
-    int status = sr_name_decrypt(
-        scan->view->store->lmdb.codec, (struct sr_bytes){scan->links.data, scan->links.size},
-        (struct sr_bytes){scan->position.bytes, scan->position.encrypted_name_size}, &scan->name,
-        &scan->view->err);
+    int status =
+        sr_name_decrypt(scan->view->store->lmdb.codec, sr_buf_bytes(&scan->links),
+                        (struct sr_bytes){scan->position.bytes, scan->position.encrypted_name_size},
+                        &scan->name, &scan->view->err);
 
     scan->valid = status == SR_OK;
     return status;
@@ -320,8 +320,7 @@ static int advance_sources(struct sr_scan *scan)
             table->entry = sr_memtable_next(&table->cursor, scan->revision);
         }
     }
-    if (lmdb->valid &&
-        sr_bytes_equal((struct sr_bytes){lmdb->name.data, lmdb->name.size}, scan->key)) {
+    if (lmdb->valid && sr_bytes_equal(sr_buf_bytes(&lmdb->name), scan->key)) {
         return lmdb_scan_next(lmdb);
     }
     return SR_OK;
@@ -334,7 +333,7 @@ static bool smallest(const struct sr_scan *scan, struct sr_bytes *ret_key,
     bool found = false;
 
     if (scan->lmdb.valid) {
-        *ret_key = (struct sr_bytes){scan->lmdb.name.data, scan->lmdb.name.size};
+        *ret_key = sr_buf_bytes(&scan->lmdb.name);
         *ret_version = scan->lmdb.version;
         found = true;
     }
@@ -391,8 +390,7 @@ static void end_gap(struct sr_scan *scan)
         return;
     }
     if (scan->gap_weight >= GAP_WEIGHT_MIN && scan->revision == INT64_MAX) {
-        sr_gaps_add(scan->gaps, (struct sr_bytes){scan->gap_low.data, scan->gap_low.size},
-                    scan->key);
+        sr_gaps_add(scan->gaps, sr_buf_bytes(&scan->gap_low), scan->key);
     }
     sr_buf_wipe(&scan->gap_low);
     scan->gaps = NULL;

@@ -137,8 +137,8 @@ static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_
     struct sr_system_record *record = NULL;
     SR_TRY(sr_system_record_read(type, &store->decryptor, txn, &packed, &secret, err));
     if (packed.size > 0) {
-        SR_TRY(decode_record(store, id, (struct sr_bytes){packed.data, packed.size},
-                             (struct sr_bytes){secret.data, secret.size}, &record, err));
+        SR_TRY(
+            decode_record(store, id, sr_buf_bytes(&packed), sr_buf_bytes(&secret), &record, err));
     }
     if (record == NULL) {
         return SR_OK;

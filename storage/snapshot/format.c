@@ -318,7 +318,7 @@ int sr_snapshot_trailer_check(struct sr_bytes data, const struct sr_snapshot_pos
     bool same;
 
     sr_snapshot_trailer_pack(position, &expected);
-    same = sr_bytes_equal(data, (struct sr_bytes){expected.data, expected.size});
+    same = sr_bytes_equal(data, sr_buf_bytes(&expected));
     sr_buf_close(&expected);
     return same ? SR_OK
                 : sr_err_set(err, SR_CORRUPT, "trailer counts do not match the preceding chunks");

@@ -358,7 +358,7 @@ static int read_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_p
                       struct sr_bytes *ret, struct sr_err *err)
 {
     SR_TRY(fill_chunk(reader, after, err));
-    *ret = (struct sr_bytes){reader->chunk.data, reader->chunk.size};
+    *ret = sr_buf_bytes(&reader->chunk);
     return sr_snapshot_content_add(after->content, after->chunk, *ret, err);
 }
 

@@ -85,8 +85,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
             {system_records.secret[id].data, system_records.secret[id].size}};
     }
     sr_snapshot_header_pack(&header, &reader->header);
-    return sr_snapshot_id((struct sr_bytes){reader->header.data, reader->header.size},
-                          reader->info.id, err);
+    return sr_snapshot_id(sr_buf_bytes(&reader->header), reader->info.id, err);
 }
 
 /* The progress of compaction is stored beside the state. */
@@ -385,7 +384,7 @@ static int read_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
                       struct sr_bytes *ret, struct sr_err *err)
 {
     SR_TRY(fill_chunk(reader, after, err));
-    *ret = (struct sr_bytes){reader->chunk.data, reader->chunk.size};
+    *ret = sr_buf_bytes(&reader->chunk);
     return sr_snapshot_content_add(after->content, after->chunk, *ret, err);
 }
 

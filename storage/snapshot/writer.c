@@ -58,8 +58,7 @@ static int use_header(struct sr_snapshot_writer *writer, struct sr_bytes chunk, 
 
     sr_buf_clear(&writer->header);
     sr_buf_append(&writer->header, chunk.data, chunk.size);
-    SR_TRY(sr_snapshot_header_unpack((struct sr_bytes){writer->header.data, writer->header.size},
-                                     &writer->point, err));
+    SR_TRY(sr_snapshot_header_unpack(sr_buf_bytes(&writer->header), &writer->point, err));
     if (writer->point.cluster_id != wanted) {
         return sr_err_set(err, SR_REJECTED, "the snapshot belongs to another cluster");
     }
@@ -439,7 +438,7 @@ static int update_expected_hash(struct sr_snapshot_writer *writer,
     if (chunk->number == 0) {
         sr_snapshot_new_cluster_header(writer->new_cluster, writer->options.cluster_id, &header);
         sr_snapshot_header_pack(&header, &own);
-        data = (struct sr_bytes){own.data, own.size};
+        data = sr_buf_bytes(&own);
     } else if (writer->position.revision == SR_SNAPSHOT_END) {
         struct sr_snapshot_position end = writer->position;
         sr_snapshot_new_cluster_header(writer->new_cluster, writer->options.cluster_id, &header);
@@ -447,7 +446,7 @@ static int update_expected_hash(struct sr_snapshot_writer *writer,
         end.bytes = end.bytes - writer->header.size + own.size;
         sr_buf_clear(&own);
         sr_snapshot_trailer_pack(&end, &own);
-        data = (struct sr_bytes){own.data, own.size};
+        data = sr_buf_bytes(&own);
     }
     return sr_snapshot_content_add(writer->expected, chunk->number, data, err);
 }

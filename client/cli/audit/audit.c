@@ -324,8 +324,7 @@ static int write_block(void *arg, const struct sr_audit_block *block, struct sr_
 static int write_export(struct audit_log *log, const char *path, int fd, FILE *file,
                         struct sr_err *err)
 {
-    SR_TRY(sr_audit_export_write(
-        file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err));
+    SR_TRY(sr_audit_export_write(file, sr_buf_bytes(&log->checkpoint), err));
     SR_TRY(audit_log_verify(log, write_block, file, err));
     if (fflush(file) != 0 || fsync(fd) != 0) {
         return sr_err_errno(err, SR_IO, errno, "write %s", path);

@@ -263,9 +263,9 @@ static int add_manifest(struct audit_log *log, const char *path, struct sr_err *
     SR_AUTO(sr_buf_close) struct sr_buf file = {0};
     SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     SR_TRY_PREFIX(input_read(path, SR_SIGNED_BYTES_MAX, &file, err), err, "%s", path);
-    SR_TRY_PREFIX(sr_manifest_open((struct sr_bytes){file.data, file.size},
-                                   &(struct sr_manifest_expect){0}, &manifest, err),
-                  err, "%s", path);
+    SR_TRY_PREFIX(
+        sr_manifest_open(sr_buf_bytes(&file), &(struct sr_manifest_expect){0}, &manifest, err), err,
+        "%s", path);
     if (manifest->body->audit_until > 0) {
         struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
                                          .time_ms = manifest->body->finished_ms + CLOCK_SKEW_MS};

@@ -124,7 +124,7 @@ const char *auth_kind_of_range(const Authpb__Permission *permission)
     ProtobufCBinaryData end = permission->range_end;
     struct sr_buf after = {0};
     auth_prefix_end(key, &after);
-    bool is_prefix = sr_bytes_equal((struct sr_bytes){after.data, after.size}, sr_bytes_from(end));
+    bool is_prefix = sr_bytes_equal(sr_buf_bytes(&after), sr_bytes_from(end));
     sr_buf_close(&after);
     if (is_prefix || end.len == 0) {
         return is_prefix ? "prefix" : "key";

@@ -82,7 +82,7 @@ static int save_token(const struct command_context *ctx, const char *token, stru
     int size = snprintf(line, sizeof(line), "%.*s\n", TOKEN_BYTES_MAX - 2, token);
     remove(ctx->file);
     int status = sr_newfile_write(ctx->file, 0600, line, (size_t)size, err);
-    explicit_bzero(line, sizeof(line));
+    sr_secret_wipe(line, sizeof(line));
     SR_TRY(status);
     output_result(NULL, "token  in %s\n", ctx->file);
     return SR_OK;

@@ -41,8 +41,7 @@ static bool write_each(struct range_export *export, const struct strongroom_resu
     for (size_t i = 0; i < keys->record_count; i++) {
         struct strongroom_bytes key = keys->records[i].key;
         if (sr_bytes_compare((struct sr_bytes){(const uint8_t *)key.data, key.size},
-                             (struct sr_bytes){export->last_key.data, export->last_key.size}) <=
-            0) {
+                             sr_buf_bytes(&export->last_key)) <= 0) {
             continue;
         }
         if (strongroom_get(ctx->client, key, &one, command_result(ctx)) == STRONGROOM_OK) {

@@ -95,8 +95,7 @@ static int write_version(struct subject_export *export, const struct strongroom_
         code = skip_unreadable(export, record);
     } else {
         /* The versions of each key come newest first. */
-        bool is_newest =
-            !sr_bytes_equal(key, (struct sr_bytes){export->last_key.data, export->last_key.size});
+        bool is_newest = !sr_bytes_equal(key, sr_buf_bytes(&export->last_key));
         json_t *fields = records_change_json(change, opened != STRONGROOM_OK);
         json_object_set_new(fields, "current", json_boolean(is_newest && !change->is_delete));
         if (opened == STRONGROOM_OK) {

@@ -116,7 +116,7 @@ static int run_pass(struct pass *pass, struct sr_err *err)
         if (size < 0) {
             status = sr_err_errno(err, SR_IO, errno, "read");
         } else if (size == 0) {
-            status = process_line(pass, (struct sr_bytes){text.data, text.size}, err);
+            status = process_line(pass, sr_buf_bytes(&text), err);
         } else {
             text.size += (size_t)size;
             status = process_lines(pass, &text, err);

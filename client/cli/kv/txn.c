@@ -71,7 +71,7 @@ static int read_words(const struct command_context *ctx, json_t *words, struct s
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
     SR_TRY(input_read(ctx->file, TEXT_BYTES_MAX, &text, err));
-    return split_words((struct sr_bytes){text.data, text.size}, words, err);
+    return split_words(sr_buf_bytes(&text), words, err);
 }
 
 /* Returns the NUL-terminated word at @offset after the keyword. */

@@ -21,11 +21,13 @@
 
 #include "base/file.h"
 #include "base/json/object.h"
+#include "base/secret.h"
 #include "base/tree.h"
 #include "client/cli/encryption/certificate.h"
 #include "client/lib/strongroom.h"
 #include "proto/audit.pb-c.h"
 #include "proto/erasure.pb-c.h"
+#include "proto/message.h"
 #include "proto/strongroom.pb-c.h"
 
 #define DEFAULT_PORT     2379
@@ -195,12 +197,11 @@ static int write_master_key(const struct dev_node *node, struct sr_err *err)
 {
     char path[DEV_PATH_BYTES];
     uint8_t key[32];
+    SR_AUTO_WIPE(key);
     if (getentropy(key, sizeof(key)) != 0) {
         return sr_err_errno(err, SR_CRYPTO, errno, "get random bytes");
     }
-    int status = sr_file_write(sr_path_join(path, node->dir, "master.key"), key, sizeof(key), err);
-    explicit_bzero(key, sizeof(key));
-    return status;
+    return sr_file_write(sr_path_join(path, node->dir, "master.key"), key, sizeof(key), err);
 }
 
 #define TLS "{certificate: \"%1$s/dev.crt\", private_key: \"%1$s/dev.key\", ca: \"%1$s/ca.crt\"}"
@@ -300,7 +301,7 @@ static bool reports_ready(struct strongroom_bytes packed)
     Strongroom__V1__MemberStatusResponse *status = strongroom__v1__member_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
     bool is_ready = status != NULL && status->epoch > 0 && status->feature_level > 0;
-    strongroom__v1__member_status_response__free_unpacked(status, NULL);
+    sr_message_free(status);
     return is_ready;
 }
 
@@ -309,7 +310,7 @@ static bool reports_audit_enabled(struct strongroom_bytes packed)
     Strongroom__V1__AuditStatusResponse *status = strongroom__v1__audit_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
     bool is_on = status != NULL && status->policy != NULL && status->policy->enabled;
-    strongroom__v1__audit_status_response__free_unpacked(status, NULL);
+    sr_message_free(status);
     return is_on;
 }
 
@@ -318,7 +319,7 @@ static bool has_patterns(struct strongroom_bytes packed)
     Strongroom__V1__ErasureStatusResponse *status = strongroom__v1__erasure_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
     bool has = status != NULL && status->state != NULL && status->state->n_patterns > 0;
-    strongroom__v1__erasure_status_response__free_unpacked(status, NULL);
+    sr_message_free(status);
     return has;
 }
 

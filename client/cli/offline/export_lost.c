@@ -14,6 +14,7 @@
 #include "node/datadir/recovery_source.h"
 #include "node/failover/startup.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 #include "proto/watch.pb-c.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/view.h"
@@ -64,7 +65,7 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
     }
     output_object_to(lost->out, object);
     lost->writes++;
-    etcdserverpb__watch_response__free_unpacked(response, NULL);
+    sr_message_free(response);
 }
 
 static int print_writes(struct lost *lost)

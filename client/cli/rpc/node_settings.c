@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "node/datadir/joined.h"
+#include "proto/message.h"
 
 static struct sr_config *config;
 static struct sr_buf endpoints; /* each is followed by a comma */
@@ -61,7 +62,7 @@ static void load_endpoints(struct sr_remote *remote)
         if (sr_joined_apply(config, joined, &ignored) == SR_OK) {
             add_members(false);
         }
-        strongroom__join_reply__free_unpacked(joined, NULL);
+        sr_message_free(joined);
     }
     remote->endpoints_guessed =
         remote->is_node_lost && endpoint_count == 0 && config->cluster.join != NULL;

@@ -80,7 +80,7 @@ static json_t *load_file(const char *path, struct sr_err *err)
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     struct sr_json_tree tree = {0};
     if (input_read(path, FILE_BYTES_MAX, &text, err) == SR_OK &&
-        (sr_json_parse((struct sr_bytes){text.data, text.size}, &tree, err) != SR_OK ||
+        (sr_json_parse(sr_buf_bytes(&text), &tree, err) != SR_OK ||
          check_file(tree.root, err) != SR_OK)) {
         (void)sr_err_prefix(err, "%s", path);
         json_decref(tree.root);

@@ -17,8 +17,7 @@ static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t memb
                          const struct sr_result *result)
 {
     (void)member;
-    api_reply_body(api, call, 0, result->term,
-                   (struct sr_bytes){result->body.data, result->body.size});
+    api_reply_body(api, call, 0, result->term, sr_buf_bytes(&result->body));
 }
 
 /* Returns NULL unless @urls is exactly one valid URL: each member has one peer address. */

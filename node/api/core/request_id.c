@@ -29,7 +29,7 @@ static void derive_16(const struct sr_call *call, enum purpose purpose, uint64_t
 /* Hashes @buf, and wipes it. */
 static uint64_t hash_buffer(const struct sr_call *call, struct sr_buf *buf)
 {
-    uint64_t hash = sr_siphash(call->request_id, (struct sr_bytes){buf->data, buf->size});
+    uint64_t hash = sr_siphash(call->request_id, sr_buf_bytes(buf));
     sr_buf_wipe(buf);
     return hash;
 }

@@ -94,7 +94,7 @@ void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision, 
                     struct sr_buf *body)
 {
     if (body->size <= API_COPIED_BYTES_MAX) {
-        api_reply_body(api, call, revision, term, (struct sr_bytes){body->data, body->size});
+        api_reply_body(api, call, revision, term, sr_buf_bytes(body));
         return;
     }
     api_header_append(api, body, revision, term);

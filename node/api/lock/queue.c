@@ -258,9 +258,8 @@ static void on_watch_response(struct api_subrequest *subrequest)
 static void grant_if_permitted(struct api_waiter *waiter, int64_t revision)
 {
     struct api_subrequest *subrequest = &waiter->subrequest;
-    enum sr_api_error error =
-        api_permits(subrequest->api, &subrequest->call, SR_RIGHT_WRITE,
-                    (struct sr_bytes){waiter->key.data, waiter->key.size}, (struct sr_bytes){0});
+    enum sr_api_error error = api_permits(subrequest->api, &subrequest->call, SR_RIGHT_WRITE,
+                                          sr_buf_bytes(&waiter->key), (struct sr_bytes){0});
     if (error == SR_API_NONE) {
         waiter->on_done(waiter, revision);
     } else {

@@ -126,8 +126,7 @@ static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t memb
                          const struct sr_result *result)
 {
     (void)member;
-    api_reply_body(api, call, result->revision, result->term,
-                   (struct sr_bytes){result->body.data, result->body.size});
+    api_reply_body(api, call, result->revision, result->term, sr_buf_bytes(&result->body));
 }
 
 static void change_alarm(struct sr_api *api, struct sr_call *call,

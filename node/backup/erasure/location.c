@@ -51,7 +51,7 @@ int sr_key_location_read(const struct sr_config_target *config, struct sr_target
     set_name(config, target, ret);
     sr_buf_append(&input, ret->name, strlen(ret->name) + 1);
     sr_buf_append(&input, stored, size);
-    SR_TRY(sr_sha256((struct sr_bytes){input.data, input.size}, digest, err));
+    SR_TRY(sr_sha256(sr_buf_bytes(&input), digest, err));
     ret->id = sr_get_u64(digest);
     for (char *at = ret->name; *at != 0; at++) {
         *at = (char)(*at < ' ' || *at > '~' ? '?' : *at);

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "proto/command.h"
+#include "proto/message.h"
 
 #define RESULT_BYTES_MAX ((size_t)64 * 1024)
 /* How far the clock of the tester may be ahead of ours. */
@@ -124,7 +125,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupC
         return false;
     }
     bool imported = is_newer(job, entry, result) && import_result(job, entry, result);
-    strongroom__restore_test_result__free_unpacked(result, NULL);
+    sr_message_free(result);
     return imported;
 }
 

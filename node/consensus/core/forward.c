@@ -43,7 +43,7 @@ static size_t collect_commands(struct sr_core *core, struct sr_core_batch *batch
         }
         sr_core_list_pop(own);
         sr_core_list_push(&batch->proposals, &proposal->msg);
-        core->chunks[count] = (struct sr_bytes){proposal->command.data, proposal->command.size};
+        core->chunks[count] = sr_buf_bytes(&proposal->command);
         core->lengths[count] = (uint32_t)proposal->command.size;
         if (batch->deadline_ms == 0 || proposal->deadline_ms < batch->deadline_ms) {
             batch->deadline_ms = proposal->deadline_ms;

@@ -17,8 +17,7 @@ static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, stru
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     int status = sr_raftlog_get_metadata(log, &packed, err);
     if (status == SR_OK) {
-        status =
-            sr_core_metadata_unpack((struct sr_bytes){packed.data, packed.size}, &metadata, err);
+        status = sr_core_metadata_unpack(sr_buf_bytes(&packed), &metadata, err);
     } else if (status == SR_NOT_FOUND) {
         status = SR_OK;
     }
@@ -99,7 +98,7 @@ static int put_metadata(struct sr_raftlog *log, const struct sr_store_point *poi
     };
     sr_put_u64(data, point->index);
     sr_core_metadata_pack(&metadata, &packed);
-    SR_TRY(sr_core_metadata_unpack((struct sr_bytes){packed.data, packed.size}, &metadata, err));
+    SR_TRY(sr_core_metadata_unpack(sr_buf_bytes(&packed), &metadata, err));
     return sr_raftlog_put_metadata(log, packed.data, packed.size, err);
 }
 

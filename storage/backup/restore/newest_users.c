@@ -28,7 +28,7 @@ static int fetch_first_group(struct sr_target *target, const Strongroom__Manifes
     uint8_t digest[SR_SHA256_BYTES];
     uint64_t size = body->size < SR_ARCHIVE_GROUP_BYTES ? body->size : SR_ARCHIVE_GROUP_BYTES;
     SR_TRY(sr_target_get(target, body->object, 0, size, append, group, err));
-    SR_TRY(sr_sha256((struct sr_bytes){group->data, group->size}, digest, err));
+    SR_TRY(sr_sha256(sr_buf_bytes(group), digest, err));
     if (body->n_groups == 0 || memcmp(digest, body->groups[0].data, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "edited: it does not match its manifest");
     }

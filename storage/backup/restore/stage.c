@@ -139,7 +139,7 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     SR_TRY(sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target, *stage->keys,
                                &keys, err));
-    stage->staged.subject_keys = (struct sr_bytes){keys.data, keys.size};
+    stage->staged.subject_keys = sr_buf_bytes(&keys);
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));
     int status = stage_archives(&staging, &result, err);

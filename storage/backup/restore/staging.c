@@ -262,7 +262,7 @@ static int narrow_users(struct sr_staged *staged, struct sr_err *err)
         return SR_OK;
     }
     struct sr_bytes old = staged->users.size > 0
-                              ? (struct sr_bytes){staged->users.data, staged->users.size}
+                              ? sr_buf_bytes(&staged->users)
                               : staged->writer->point.system_records[SR_SYSTEM_USERS].packed;
     struct sr_buf users = {0};
     int status = sr_users_narrow(old, staged->options.newest_users, &users, &staged->narrowed, err);
@@ -277,22 +277,20 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     *ret = staged->writer->point;
     ret->state = staged->state;
     if (staged->audit_state.size > 0) {
-        ret->system_records[SR_SYSTEM_AUDIT].packed =
-            (struct sr_bytes){staged->audit_state.data, staged->audit_state.size};
+        ret->system_records[SR_SYSTEM_AUDIT].packed = sr_buf_bytes(&staged->audit_state);
     }
     if (staged->users.size > 0) {
-        ret->system_records[SR_SYSTEM_USERS].packed =
-            (struct sr_bytes){staged->users.data, staged->users.size};
+        ret->system_records[SR_SYSTEM_USERS].packed = sr_buf_bytes(&staged->users);
     }
     struct sr_bytes *policy = &ret->system_records[SR_SYSTEM_POLICY].packed;
     if (staged->options.newest_policy.size > 0) {
         *policy = staged->options.newest_policy;
     } else if (staged->policy.size > 0) {
-        *policy = (struct sr_bytes){staged->policy.data, staged->policy.size};
+        *policy = sr_buf_bytes(&staged->policy);
     }
     if (staged->options.drops_policy) {
         sr_policy_state_strip(*policy, &staged->policy);
-        *policy = (struct sr_bytes){staged->policy.data, staged->policy.size};
+        *policy = sr_buf_bytes(&staged->policy);
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);

@@ -133,7 +133,7 @@ static int audit_deletion(struct sweep *sweep, const char *cause, struct sr_buf 
                           struct sr_err *err)
 {
     int status = sr_audit_record_deletion(sweep->store, &sweep->staged->options.origin, cause,
-                                          (struct sr_bytes){keys->data, keys->size}, err);
+                                          sr_buf_bytes(keys), err);
     sr_buf_clear(keys);
     return status;
 }

@@ -81,8 +81,7 @@ int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtabl
         return SR_OK;
     }
     sr_audit_span_pack(span, &scratch);
-    SR_TRY(
-        sr_meta_put_encrypted(lmdb, txn, NAME, (struct sr_bytes){scratch.data, scratch.size}, err));
+    SR_TRY(sr_meta_put_encrypted(lmdb, txn, NAME, sr_buf_bytes(&scratch), err));
     if (!atomic_load(&lmdb->has_audit)) {
         SR_TRY(sr_lmdb_format_add(lmdb, txn, SR_STORE_AUDIT, err));
         SR_TRY(sr_audit_table_open(lmdb, txn, MDB_CREATE, err));

@@ -49,7 +49,7 @@ int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct s
     sr_buf_clear(ret_encrypted);
     int status =
         sr_value_encrypt(lmdb, txn, SR_DOMAIN_REQUEST, (struct sr_bytes){number, sizeof(number)},
-                         (struct sr_bytes){plain.data, plain.size}, ret_encrypted, err);
+                         sr_buf_bytes(&plain), ret_encrypted, err);
     sr_secret_wipe(plain.data, plain.size);
     return status;
 }

@@ -49,10 +49,10 @@ bool sr_view_is_erased(struct sr_view *view, struct sr_bytes key, struct sr_byte
 int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
                     struct sr_err *err)
 {
-    int status = sr_subject_decrypt(sr_view_cipher(view), key,
-                                    (struct sr_bytes){value->data, value->size}, value->data, err);
+    int status =
+        sr_subject_decrypt(sr_view_cipher(view), key, sr_buf_bytes(value), value->data, err);
     if (status == SR_NOT_FOUND) {
-        (void)sr_view_is_erased(view, key, (struct sr_bytes){value->data, value->size});
+        (void)sr_view_is_erased(view, key, sr_buf_bytes(value));
     }
     value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
     return check_decoded(view, status);
@@ -81,7 +81,7 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf frame = {0};
     SR_TRY(read_decrypted(view, key, version, &frame, err));
-    return sr_view_decompress(view, version, (struct sr_bytes){frame.data, frame.size}, value, err);
+    return sr_view_decompress(view, version, sr_buf_bytes(&frame), value, err);
 }
 
 int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
@@ -93,8 +93,7 @@ int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
         return read_decrypted(view, key, version, value, err);
     }
     SR_TRY(sr_view_value(view, key, version, value, err));
-    struct sr_subject subject =
-        sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
+    struct sr_subject subject = sr_subject_of(sr_view_cipher(view), key, sr_buf_bytes(value));
     SR_TRY(sr_view_decrypt(view, key, value, err));
     if (subjects->size == 0 ||
         memcmp(subjects->data + subjects->size - sizeof(subject), &subject, sizeof(subject)) != 0) {
@@ -129,7 +128,7 @@ int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
     sr_work_spend_value(work, version);
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
     SR_TRY(sr_view_value(view, key, version, &value, err));
-    if (sr_view_is_erased(view, key, (struct sr_bytes){value.data, value.size})) {
+    if (sr_view_is_erased(view, key, sr_buf_bytes(&value))) {
         return SR_NOT_FOUND;
     }
     return SR_OK;

@@ -162,7 +162,7 @@ static int visit_row(struct sr_lease_search *search, struct sr_view *view, const
                         &view->err) != SR_OK) {
         return sr_view_failed(view, err);
     }
-    return add_name(search, view, (struct sr_bytes){search->name.data, search->name.size}, err);
+    return add_name(search, view, sr_buf_bytes(&search->name), err);
 }
 
 static int search_rows(struct sr_lease_search *search, struct sr_view *view, size_t max,

@@ -102,7 +102,7 @@ static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struc
 
     int status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->fields.links,
                                  reader->fields.encrypted_name, &reader->key, err);
-    ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
+    ret->key = sr_buf_bytes(&reader->key);
     return status;
 }
 

@@ -137,7 +137,7 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     idx_key.encrypted_name_size =
         sr_name_encrypt_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, revision);
-    SR_TRY(sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err));
+    SR_TRY(sr_links_add(lmdb, cursor, sr_buf_bytes(scratch), err));
     SR_TRY(sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
                              (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
                              &entry->version, scratch, err));

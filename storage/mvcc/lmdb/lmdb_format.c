@@ -33,7 +33,7 @@ static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[F
     SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
                             (struct sr_bytes){aad, check_aad(aad, format)}, (struct sr_bytes){0},
                             &encrypted, err));
-    return sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
+    return sr_meta_put(lmdb, txn, "check", sr_buf_bytes(&encrypted), err);
 }
 
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,

@@ -31,7 +31,7 @@ int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
 {
     SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
     SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &encrypted, err));
-    return sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
+    return sr_meta_put(lmdb, txn, name, sr_buf_bytes(&encrypted), err);
 }
 
 int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
@@ -79,8 +79,7 @@ int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed
     for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
         sr_buf_append_u64(&plain, lmdb->digests.sums[i]);
     }
-    return sr_meta_put_encrypted(lmdb, txn, "state", (struct sr_bytes){plain.data, plain.size},
-                                 err);
+    return sr_meta_put_encrypted(lmdb, txn, "state", sr_buf_bytes(&plain), err);
 }
 
 int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out, size_t size,

@@ -124,7 +124,7 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
         sr_buf_close(&links);
     }
     return sr_value_encrypt(lmdb, txn, SR_DOMAIN_RECORD, aad_of(aad, 'l', name, version),
-                            (struct sr_bytes){value->data, value->size}, out, err);
+                            sr_buf_bytes(value), out, err);
 }
 
 static size_t leaves_of(MDB_cursor *cursor)

@@ -116,8 +116,7 @@ int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
         }
     }
     sr_buf_append_u8(&packed, 0); /* ends the list */
-    return sr_meta_put_encrypted(&store->lmdb, txn, META_NAME,
-                                 (struct sr_bytes){packed.data, packed.size}, err);
+    return sr_meta_put_encrypted(&store->lmdb, txn, META_NAME, sr_buf_bytes(&packed), err);
 }
 
 int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)

@@ -64,7 +64,7 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
     sr_audit_detail(&description, "cluster", "%016" PRIx64, store->options.cluster_id);
     sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_PUT, (struct sr_bytes){0});
     SR_TRY(append(store, origin, origin->operation, &description.detail,
-                  (struct sr_bytes){description.keys.data, description.keys.size}, err));
+                  sr_buf_bytes(&description.keys), err));
     return sr_store_flush_offline(store, err);
 }
 

@@ -88,8 +88,7 @@ static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t ep
 {
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     sr_message_append(&packed, record);
-    struct sr_system_record *system_record =
-        sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    struct sr_system_record *system_record = sr_system_record_new(sr_buf_bytes(&packed), NULL);
     system_record->epoch = epoch;
     return system_record;
 }

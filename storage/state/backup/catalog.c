@@ -90,8 +90,8 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     catalog.wrapping_key_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
     catalog.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     sr_message_append(&out, &catalog.base);
-    int status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                                 sr_system_record_secret_new(packed), err);
+    int status =
+        install_catalog(store, hash, sr_buf_bytes(&out), sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
     return status;
 }
@@ -136,8 +136,8 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
     *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
     if (out.size > 0) {
-        SR_TRY(install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                               sr_system_record_secret_new(packed), err));
+        SR_TRY(install_catalog(store, hash, sr_buf_bytes(&out), sr_system_record_secret_new(packed),
+                               err));
     }
     return SR_OK;
 }
@@ -149,7 +149,7 @@ static int replace_catalog(struct sr_store *store, struct sr_statehash *hash, st
     int status = SR_OK;
     if (packed->size > 0) {
         status = install_catalog(
-            store, hash, (struct sr_bytes){packed->data, packed->size},
+            store, hash, sr_buf_bytes(packed),
             sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
     }
     sr_buf_close(packed);

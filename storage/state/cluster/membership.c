@@ -115,11 +115,10 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
     SR_SHARED const Strongroom__Membership *before =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
-    if (packed.size > 0 && !is_valid((struct sr_bytes){packed.data, packed.size})) {
+    if (packed.size > 0 && !is_valid(sr_buf_bytes(&packed))) {
         *ret_error = SR_API_MEMBER_INVALID; /* installing it would stop every node */
     } else if (packed.size > 0) {
-        SR_TRY(
-            sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err));
+        SR_TRY(sr_membership_install(store, hash, sr_buf_bytes(&packed), err));
     }
     if (*ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
         SR_SHARED const Strongroom__Membership *after =

@@ -167,7 +167,7 @@ static int promote(struct sr_store *store, struct sr_statehash *hash,
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     skip_revisions(&store->apply, before->lineage, next->lineage);
     sr_message_append(&packed, &next->base);
-    SR_TRY(sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err));
+    SR_TRY(sr_membership_install(store, hash, sr_buf_bytes(&packed), err));
     return sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err);
 }
 

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/cluster.pb-c.h"
+#include "proto/message.h"
 #include "proto/reserved_keys.h"
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
@@ -642,8 +643,7 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     struct sr_buf packed = {0};
     builder->state.epoch++;
     sr_message_append(&packed, &builder->state.base);
-    struct sr_system_record *system_record =
-        sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    struct sr_system_record *system_record = sr_system_record_new(sr_buf_bytes(&packed), NULL);
     sr_buf_close(&packed);
     int status = sr_erasure_state_check(store, system_record, err);
     if (status != SR_OK) {

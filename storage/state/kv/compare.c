@@ -6,6 +6,7 @@
  */
 #include "storage/state/kv/compare.h"
 
+#include "proto/message.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/kv/range.h"
 
@@ -92,8 +93,7 @@ static int holds_for(const Etcdserverpb__Compare *compare, struct sr_view *view,
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
     int status = sr_view_plain_value(view, key, version, &value, err);
     if (status == SR_OK) {
-        *ret_holds = result_holds(
-            compare, sr_bytes_compare((struct sr_bytes){value.data, value.size}, expected));
+        *ret_holds = result_holds(compare, sr_bytes_compare(sr_buf_bytes(&value), expected));
     } else if (status == SR_NOT_FOUND) {
         *ret_holds = false; /* erased: as if there were no key */
         status = SR_OK;

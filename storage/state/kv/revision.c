@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/lease/lease_keys.h"
@@ -122,7 +123,7 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
     }
     if (exists && request->ignore_value) {
         SR_TRY(sr_view_value(change->view, key, &old, &kept, err));
-        value = (struct sr_bytes){kept.data, kept.size};
+        value = sr_buf_bytes(&kept);
     }
     struct sr_version version = {.create_revision = old.create_revision,
                                  .version = old.version + 1,

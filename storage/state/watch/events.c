@@ -53,7 +53,7 @@ static bool decrypt_value(struct sr_event_iter *iter)
     sr_buf_clear(&iter->decrypted);
     sr_buf_append(&iter->decrypted, events->value.data, events->value.size);
     int status = sr_view_decrypt(events->view, events->key, &iter->decrypted, NULL);
-    events->value = (struct sr_bytes){iter->decrypted.data, iter->decrypted.size};
+    events->value = sr_buf_bytes(&iter->decrypted);
     events->version.value_size = (uint32_t)iter->decrypted.size;
     return status == SR_OK;
 }
