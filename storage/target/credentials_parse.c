@@ -8,10 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "base/buf.h"
 #include "base/json/reader.h"
-#include "base/rfc3339.h"
 #include "base/secret.h"
 #include "storage/target/credentials.h"
 
@@ -65,9 +65,15 @@ static bool copy_value(char *out, size_t size_max, struct sr_bytes value)
 static void parse_time(uint64_t *out_ms, struct sr_bytes value)
 {
     char text[40];
-    uint64_t ms = 0;
-    if (copy_value(text, sizeof(text), value) && sr_rfc3339_parse(text, &ms)) {
-        *out_ms = ms - ms % 1000;
+    struct tm when = {0};
+    struct tm zone = {0};
+    const char *rest =
+        copy_value(text, sizeof(text), value) ? strptime(text, "%Y-%m-%dT%H:%M:%S", &when) : NULL;
+    if (rest != NULL && *rest == '.') {
+        rest += 1 + strspn(rest + 1, "0123456789");
+    }
+    if (rest != NULL && strptime(rest, "%z", &zone) != NULL) { /* RFC 3339 lacks "+0100" */
+        *out_ms = (uint64_t)(timegm(&when) - zone.tm_gmtoff) * 1000;
     }
 }
 

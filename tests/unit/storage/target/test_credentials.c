@@ -80,6 +80,11 @@ static void test_other_forms(void **state)
         SR_OK);
     assert_got("ASIA", "b", "tok");
     assert_int_equal(got->expires_ms, 1795428000000);
+    assert_int_equal(parse("{\"AccessKeyId\": \"ASIA\", \"SecretAccessKey\": \"b\","
+                           "\"Expiration\": \"2026-11-23T11:00:00+0100\"}", /* date +%FT%T%z */
+                           "default"),
+                     SR_OK);
+    assert_int_equal(got->expires_ms, 1795428000000);
     assert_int_equal(parse("{\"Tags\": {}, \"Credentials\": {\"AccessKeyId\": \"ASIA\","
                            "\"SecretAccessKey\": \"b\", \"SessionToken\": \"tok\","
                            "\"Expiration\": \"soon\"}, \"AssumedRoleUser\": {\"Arn\": \"x\"}}",
