@@ -155,16 +155,18 @@ static int check_bootstrap(struct sr_config *config, struct sr_err *err)
 
 static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
 {
-    Strongroom__JoinReply *joined = NULL;
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
     int status = sr_joined_read(config->data_dir, &joined, err);
-    if (status == SR_OK) {
-        status = sr_joined_apply(config, joined, err);
-        sr_message_free(joined);
+    if (status != SR_NOT_FOUND) {
+        SR_TRY(status);
+        SR_TRY(sr_joined_apply(config, joined, err));
     }
-    if (status == SR_OK || status == SR_NOT_FOUND) {
-        status = sr_datadir_check(config, ret_dir, err);
+    status = sr_datadir_check(config, ret_dir, err);
+    if (status == SR_NOT_FOUND) {
+        return check_bootstrap(config, err);
     }
-    return status == SR_NOT_FOUND ? check_bootstrap(config, err) : status;
+    SR_TRY(status);
+    return sr_datadir_read_lineage(ret_dir, err); /* a running node replaces it atomically */
 }
 
 static int check_data(struct sr_err *first, struct sr_config *config, enum sr_preflight_depth depth,
@@ -173,7 +175,7 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     struct sr_err err = {0};
     struct sr_master_key_source source = sr_config_master_key(config);
     struct sr_master_keys *master_keys = NULL;
-    struct sr_datadir dir = {.lock_fd = -1};
+    SR_AUTO(sr_datadir_close) struct sr_datadir dir = {.lock_fd = -1};
     int status = check_directory(config, &dir, &err);
     int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report(first, "data_dir", err.text);
     if (depth < SR_PREFLIGHT_MASTER_KEY) {
@@ -190,11 +192,9 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     }
     sr_master_keys_free(master_keys);
     if (dir.keyring != NULL && depth == SR_PREFLIGHT_STORAGE && !sr_datadir_is_locked(dir.path) &&
-        (sr_datadir_read_lineage(&dir, &err) != SR_OK ||
-         sr_storage_check(config, &dir, &err) != SR_OK)) {
+        sr_storage_check(config, &dir, &err) != SR_OK) {
         found += report(first, "data_dir", err.text);
     }
-    sr_datadir_close(&dir);
     return found;
 }
 

@@ -77,6 +77,13 @@ def test_a_node_spares_the_subject_keys_of_a_directory_that_replaced_its_own(nod
     assert [path.name for path in node.data_dir.glob("state/subjects.*")] == ["subjects.99"]
 
 
+def test_a_corrupt_lineage_file_is_detected_before_the_restart(node):
+    node.cluster.start()
+    change(node, "echo corrupt >lineage")
+    assert node.run_once("--check").returncode != 0
+    wait_for(lambda: metric(node, "restart_check_failed") == 1, "the check to fail")
+
+
 def test_a_node_warns_while_other_files_would_fail_a_start(node):
     node.cluster.start()
     for path in node.master_key_path, node.config_path:
