@@ -79,6 +79,9 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
     uint64_t cluster = dir->initial.count == 0
                            ? config->cluster.id
                            : sr_bootstrap_cluster_id(config->cluster.id, &dir->initial);
+    if (dir->cluster_id != cluster && dir->initial.count == 0 && !config->cluster.joined) {
+        return sr_err_set(err, SR_CORRUPT, "%s/" SR_FILE_JOINED " is missing", dir->path);
+    }
     if (dir->cluster_id != cluster) {
         return sr_err_set(err, SR_REJECTED,
                           "data_dir %s belongs to another cluster (%016" PRIx64

@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -106,6 +108,21 @@ static int move_aside(struct rebuild *rebuild, const Members *members)
         }
     }
     return SR_OK;
+}
+
+/* Without space, the new member could store neither its token nor a snapshot. */
+static int check_space(struct rebuild *rebuild)
+{
+    const char *path = rebuild->destination.path;
+    SR_AUTO_PTR(sr_free) char *copy = sr_strdup(path);
+    struct statvfs disk;
+    if ((statvfs(path, &disk) != 0 && statvfs(dirname(copy), &disk) != 0) || disk.f_blocks == 0 ||
+        (uint64_t)disk.f_bavail * disk.f_frsize > rebuild->config->storage.disk_reserve_bytes) {
+        return SR_OK;
+    }
+    rebuild->remote->hint = "nothing was changed; free space, or move the old data to another disk";
+    return sr_err_set(&rebuild->err, SR_NO_SPACE,
+                      "%s: not enough free space for storage.disk_reserve_bytes", path);
 }
 
 static int write_file(struct rebuild *rebuild, const char *name, const void *data, size_t size)
@@ -260,6 +277,7 @@ static int rebuild_node(struct rebuild *rebuild)
     SR_TRY(check_not_last_copy(rebuild));
     SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "rebuilding",
                                   &rebuild->destination, &rebuild->err));
+    SR_TRY(check_space(rebuild));
     const Members *members = members_fetch(rebuild->remote, &rebuild->err);
     if (members != NULL && rebuild->remote->endpoints_guessed &&
         !is_same_cluster(config->cluster.join, members)) {

@@ -238,6 +238,35 @@ def test_rebuild_on_a_mount_point(cluster):
         mounted.close()
 
 
+def test_rebuild_changes_nothing_without_disk_space(cluster):
+    node = cluster.followers()[0]
+    others = [other for other in cluster.nodes if other is not node]
+    member = cluster.members(others)["members"][node.name]["id"]
+    assert node.stop() == 0
+    full = node.dir / "full.yaml"
+    full.write_text(re.sub(r'(disk_reserve_bytes"?: )\d+', rf"\g<1>{1 << 40}", node.config_path.read_text()))
+    if shutil.disk_usage(node.data_dir).free >= 1 << 40:
+        pytest.skip("the disk has more free space than the largest reserve")
+    result = cluster.strongroom("node", "rebuild", "--config", full, nodes=others, check=False)
+    assert result.returncode != 0 and "not enough free space" in result.stderr
+    assert cluster.members(others)["members"][node.name]["id"] == member
+    node.start()
+    cluster.wait_ready()
+
+
+def test_a_rebuilt_node_reports_the_loss_of_its_identity(cluster):
+    node = cluster.followers()[0]
+    others = [other for other in cluster.nodes if other is not node]
+    assert node.stop() == 0
+    cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
+    node.start()
+    cluster.strongroom("member", "wait", node.name, nodes=others)
+    assert node.stop() == 0
+    (node.data_dir / "joined").unlink()
+    result = node.run_once()
+    assert result.returncode == 4 and "joined is missing" in result.stderr
+
+
 def test_drain_applies_only_to_the_named_member(cluster):
     """A node rejects a drain request that names another member."""
     first, second = cluster.nodes[:2]
