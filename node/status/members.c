@@ -4,6 +4,9 @@
  */
 #include "node/status/members.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/check.h"
 #include "node/cluster/member_health.h"
 #include "node/cluster/restart_lock.h"
@@ -24,6 +27,12 @@ void sr_member_describe(const Strongroom__MemberInfo *from, Strongroom__V1__Memb
     to->feature_level = from->feature_level;
 }
 
+static int compare_names(const void *a, const void *b)
+{
+    return strverscmp((*(Strongroom__V1__Member *const *)a)->name,
+                      (*(Strongroom__V1__Member *const *)b)->name);
+}
+
 static void add_members(struct sr_member_status *status, const Strongroom__Membership *membership)
 {
     sr_check(membership->n_members <= SR_MEMBERS_MAX);
@@ -35,6 +44,8 @@ static void add_members(struct sr_member_status *status, const Strongroom__Membe
         status->members[i].version = status->versions[i];
         status->member_pointers[i] = &status->members[i];
     }
+    qsort(status->member_pointers, membership->n_members, sizeof(status->member_pointers[0]),
+          compare_names);
 }
 
 static void add_alarms(struct sr_member_status *status, const Strongroom__Membership *membership)

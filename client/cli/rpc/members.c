@@ -13,22 +13,13 @@
 #include "base/rfc3339.h"
 #include "client/cli/util/output.h"
 
-static int compare_names(const void *a, const void *b)
-{
-    return strverscmp((*(Member *const *)a)->name, (*(Member *const *)b)->name);
-}
-
 static const Members *fetch(struct sr_remote *remote, bool with_findings, struct sr_err *err)
 {
     Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
     request.findings = with_findings;
-    Members *members =
-        (Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
-                                  &strongroom__v1__member_status_response__descriptor, NULL, err);
-    if (members != NULL && members->n_members > 1) {
-        qsort(members->members, members->n_members, sizeof(Member *), compare_names);
-    }
-    return members;
+    return (const Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
+                                           &strongroom__v1__member_status_response__descriptor,
+                                           NULL, err);
 }
 
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)

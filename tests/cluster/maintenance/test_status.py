@@ -130,6 +130,10 @@ def different_fields(page, command):
     return names
 
 
+def test_the_admin_port_sorts_members_by_name(cluster):
+    assert [member["name"] for member in json.loads(admin(cluster.nodes[0], "/status")[1])["members"]] == ["n1", "n2", "n3"]
+
+
 def test_the_admin_port_has_the_json_of_the_command_without_the_fields_for_clients(backup_cluster):  # noqa: F811
     backups = backup_cluster(full_interval="1d")
     cluster, node = backups.cluster, backups.nodes[0]
