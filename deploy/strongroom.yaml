@@ -198,29 +198,29 @@ log:
   format: logfmt # the format of each line: logfmt or json
 
 # Internal tuning, which few nodes need. Any minor release may change or remove these keys: see docs/compatibility.md.
-unstable:
-  # How often timeouts are checked, 5ms to 1s, and at most a third of raft.election_timeout.
-  tick_interval: 50ms
-  # While eight or more writes are in progress, a write may wait this long to share a log entry with
-  # others, 0 to 20ms. A write sent to a follower may wait there and again on the leader. 0 gives the
-  # lowest latency, and uses more CPU.
-  commit_delay: 1ms
-  # The size of a log segment file, 64 KiB to 1 GiB. Smaller segments free the disk in smaller steps.
-  log_segment_bytes: 16777216
-  # The log is written with direct I/O in 512-byte sectors if the disk supports that. Some disks with
-  # larger sectors do it slowly. If log syncs are slow, try true.
-  log_buffered_io: false
-  # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
-  # uses neither memory nor disk. Default: 1 TiB, or less, with a warning, if the address space is smaller.
-  # max_db_bytes: 1099511627776
-  # Applied changes are buffered in memory, and flushed in one transaction at this many entries, 16 to
-  # 1000000, or after 2s. Until then the Raft log makes them durable.
-  memtable_entries: 25000
-  # The buffered changes are also flushed at this size, 64 KiB to 4 GiB. The node uses up to twice this much memory.
-  memtable_bytes: 33554432
-  # The database index is updated in batches of this many entries, 16 to 10000000. Larger batches write
-  # less per change, but take 300 bytes of memory per entry and make startup slower.
-  index_buffer_entries: 200000
+# unstable:
+#   # How often timeouts are checked, 5ms to 1s, and at most a third of raft.election_timeout.
+#   tick_interval: 50ms
+#   # While eight or more writes are in progress, a write may wait this long to share a log entry with
+#   # others, 0 to 20ms. A write sent to a follower may wait there and again on the leader. 0 gives the
+#   # lowest latency, and uses more CPU.
+#   commit_delay: 1ms
+#   # The size of a log segment file, 64 KiB to 1 GiB. Smaller segments free the disk in smaller steps.
+#   log_segment_bytes: 16777216
+#   # The log is written with direct I/O in 512-byte sectors if the disk supports that. Some disks with
+#   # larger sectors do it slowly. If log syncs are slow, try true.
+#   log_buffered_io: false
+#   # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
+#   # uses neither memory nor disk. Default: 1 TiB, or less, with a warning, if the address space is smaller.
+#   # max_db_bytes: 1099511627776
+#   # Applied changes are buffered in memory, and flushed in one transaction at this many entries, 16 to
+#   # 1000000, or after 2s. Until then the Raft log makes them durable.
+#   memtable_entries: 25000
+#   # The buffered changes are also flushed at this size, 64 KiB to 4 GiB. The node uses up to twice this much memory.
+#   memtable_bytes: 33554432
+#   # The database index is updated in batches of this many entries, 16 to 10000000. Larger batches write
+#   # less per change, but take 300 bytes of memory per entry and make startup slower.
+#   index_buffer_entries: 200000
 
 # How this node reaches the backup targets of the policy. A target that needs none of these keys needs no entry.
 # backup:

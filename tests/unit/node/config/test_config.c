@@ -671,9 +671,7 @@ static void test_documented_file(void **state)
     }
     struct sr_config *defaults = load_text(good);
     assert_memory_equal(&config->storage, &defaults->storage, sizeof(config->storage));
-    assert_memory_equal(&config->unstable, &defaults->unstable, sizeof(config->unstable));
     assert_int_equal(config->raft.election_timeout_ms, defaults->raft.election_timeout_ms);
-    assert_int_equal(config->unstable.tick_interval_ms, defaults->unstable.tick_interval_ms);
     assert_int_equal(config->client.threads, defaults->client.threads);
     assert_int_equal(config->client.max_connections, defaults->client.max_connections);
     assert_int_equal(config->client.request_timeout_ms, defaults->client.request_timeout_ms);
@@ -687,9 +685,8 @@ static void test_documented_file(void **state)
     sr_config_free(config);
 }
 
-/* Returns the file @path with its backup section, which is commented out because it needs a target.
- */
-static char *with_backup_section(const char *path)
+/* Returns the file @path with the sections backup and unstable, which are commented out. */
+static char *with_all_sections(const char *path)
 {
     char line[256];
     char *text = NULL;
@@ -699,7 +696,8 @@ static char *with_backup_section(const char *path)
     FILE *out = open_memstream(&text, &size);
     assert_non_null(in);
     while (fgets(line, sizeof(line), in) != NULL) {
-        in_section = in_section || strcmp(line, "# backup:\n") == 0;
+        in_section = (in_section && *line != '\n') || strcmp(line, "# backup:\n") == 0 ||
+                     strcmp(line, "# unstable:\n") == 0;
         if (strstr(line, "- /etc/strongroom/recovery.pub") != NULL) {
             fputs("    - " RECOVERY_KEY "\n", out);
         } else {
@@ -714,8 +712,8 @@ static char *with_backup_section(const char *path)
 static void test_documented_backup(void **state)
 {
     (void)state;
-    char *text = with_backup_section(DOCUMENTED_FILE);
-    char *policy = with_backup_section(DOCUMENTED_POLICY);
+    char *text = with_all_sections(DOCUMENTED_FILE);
+    char *policy = with_all_sections(DOCUMENTED_POLICY);
     struct sr_config *config = NULL;
     struct sr_err err = {0};
     if (load_both(text, policy, &config, &err) != SR_OK) {
@@ -727,6 +725,9 @@ static void test_documented_backup(void **state)
     assert_int_equal(config->backup->full_times_count, 5);
     assert_int_equal(config->backup->retention.incremental_days, 35);
     assert_int_equal(config->backup->targets[0].max_attempts, 6);
+    struct sr_config *defaults = load_text(good);
+    assert_memory_equal(&config->unstable, &defaults->unstable, sizeof(config->unstable));
+    sr_config_free(defaults);
     sr_config_free(config);
     free(text);
 }
