@@ -18,7 +18,7 @@
 #define DATA_INTERVAL_MS   UINT64_C(1000)
 #define CONFIG_INTERVAL_MS UINT64_C(60000)
 #define KEY_DELAY_MS       UINT64_C(10000) /* soon, to find a source that works only once */
-#define STOP_TIMEOUT_MS    1500            /* for each of two threads */
+#define STOP_TIMEOUT_MS    3000
 
 enum { DATA, CONFIG, MASTER_KEY, TASK_COUNT };
 
@@ -173,9 +173,15 @@ struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_op
 static bool join_tasks(struct sr_restart_check *check)
 {
     bool are_joined = true;
+    for (size_t i = 0; i < TASK_COUNT; i++) {
+        sr_worker_cancel(&check->tasks[i].worker);
+    }
     sr_worker_stop(&check->tasks[DATA].worker);
+    uint64_t until_ms = sr_clock_monotonic_ms() + STOP_TIMEOUT_MS;
     for (size_t i = DATA + 1; i < TASK_COUNT; i++) {
-        if (!sr_worker_stop_within(&check->tasks[i].worker, STOP_TIMEOUT_MS)) {
+        uint64_t now_ms = sr_clock_monotonic_ms();
+        unsigned left_ms = now_ms < until_ms ? (unsigned)(until_ms - now_ms) : 0;
+        if (!sr_worker_stop_within(&check->tasks[i].worker, left_ms)) {
             sr_log(SR_LOG_WARN, "node", "a restart check is blocked",
                    "check=%s hint=\"check the file systems of the configuration, keys, and "
                    "certificates\"",

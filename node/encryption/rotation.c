@@ -51,7 +51,7 @@ static void await_membership(struct sr_rotation *rotation)
     while (!atomic_load(&rotation->worker.is_stopping) &&
            sr_store_membership_epoch(rotation->options.store) == 0 &&
            sr_clock_monotonic_ms() - rotation->started_ms < 3 * SECOND_MS) {
-        (void)sr_worker_sleep(&rotation->worker, ROUND_MS);
+        (void)sr_clock_sleep(ROUND_MS, &rotation->worker.is_stopping);
     }
 }
 

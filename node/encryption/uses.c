@@ -6,6 +6,7 @@
  * DIR/key-uses holds the key's ID and the count. A crash loses the last minute, which only delays a
  * rotation: no nonce depends on this count.
  */
+#include "base/log.h"
 #include "node/datadir/message_file.h"
 #include "node/encryption/internal.h"
 
@@ -31,9 +32,13 @@ void sr_uses_load(struct sr_rotation *rotation)
 {
     const struct sr_datadir *dir = rotation->options.dir;
     SR_AUTO_PTR(sr_message_free) Strongroom__KeyUsesFile *file = NULL;
-    if (sr_message_file_read(dir->path, SR_FILE_KEY_USES, &strongroom__key_uses_file__descriptor,
-                             NULL, &file, NULL) == SR_OK &&
-        file->key_id == sr_keyring_active_id(dir->keyring)) {
+    struct sr_err err = {0};
+    int status = sr_message_file_read(dir->path, SR_FILE_KEY_USES,
+                                      &strongroom__key_uses_file__descriptor, NULL, &file, &err);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        sr_log(SR_LOG_WARN, "encryption", "failed to read the use count of the data key",
+               "reason=\"%s\" hint=\"it restarts at 0; run strongroom key rotate data\"", err.text);
+    } else if (file != NULL && file->key_id == sr_keyring_active_id(dir->keyring)) {
         sr_uses_set(rotation, file->uses);
     }
 }

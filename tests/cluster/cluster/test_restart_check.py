@@ -84,6 +84,12 @@ def test_a_corrupt_lineage_file_is_detected_before_the_restart(node):
     wait_for(lambda: metric(node, "restart_check_failed") == 1, "the check to fail")
 
 
+def test_a_corrupt_use_count_is_reported(node):
+    change(node, "echo corrupt >key-uses")
+    node.cluster.start()
+    wait_for(lambda: "failed to read the use count" in node.log(), "the warning")
+
+
 def test_a_node_warns_while_other_files_would_fail_a_start(node):
     node.cluster.start()
     for path in node.master_key_path, node.config_path:

@@ -4,6 +4,7 @@
 import ctypes
 import os
 import socket
+import subprocess
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -41,6 +42,13 @@ def test_a_node_that_waits_for_initial_members_lets_the_next_one_be_started(tmp_
         start_managed(cluster.nodes[0], manager)
         for word in "STATUS=waiting for all initial members", "READY=1", "WATCHDOG=1":
             wait_notification(manager, word)
+
+
+def test_every_thread_has_a_name(ready):
+    def names():
+        return subprocess.check_output(["ps", "-L", "-o", "comm=", str(ready[0].process.pid)], text=True).split()
+
+    wait_for(lambda: [name for name in names() if not name.startswith("sr-")] == ["strongroomd"], lambda: f"names: {names()}")
 
 
 def test_a_stop_is_announced(ready):

@@ -157,8 +157,9 @@ static void progress_is_reported(void **state)
     break_member(1);
     response = status_of(world);
     assert_int_equal(response->zone_failure_tolerance, 0);
-    assert_false(response->members[1]->up);
-    assert_int_equal(response->members[1]->lag_entries, 5);
+    assert_string_equal(response->members[2]->name, "c"); /* they are sorted by name */
+    assert_false(response->members[2]->up);
+    assert_int_equal(response->members[2]->lag_entries, 5);
     assert_int_equal(response->members[0]->lag_entries, 0);
     assert_int_equal(response->members[0]->role, STRONGROOM__V1__ROLE__VOTER);
     release(response);
