@@ -31,8 +31,8 @@ static int read_file(const struct sr_config_source *source, struct sr_buf *text,
     if (!S_ISREG(file.st_mode) || file.st_size > FILE_BYTES_MAX) {
         return sr_err_set(err, SR_INVALID, "%s: not a regular file of at most 1 MiB", source->file);
     }
-    int status = sr_file_read_fd(fd, FILE_BYTES_MAX, text, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", source->file);
+    SR_TRY_PREFIX(sr_file_read_fd(fd, FILE_BYTES_MAX, text, err), err, "%s", source->file);
+    return SR_OK;
 }
 
 /* ---- Walking ---- */

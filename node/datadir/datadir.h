@@ -49,7 +49,7 @@ int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
  * file is missing), SR_IO. */
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err);
 /* The checks of sr_datadir_open that need neither lock nor key, with its errors. Only reads.
- * @ret_dir needs no close. SR_NOT_FOUND (without @err): the directory is new. */
+ * @ret_dir needs no close. SR_NOT_FOUND: the directory is new. */
 int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir,
                      struct sr_err *err);
 /* Check that the format file, the keyring, DIR/joined, and the lock of the open @dir are unchanged.

@@ -174,9 +174,10 @@ static int read_point(struct installation *installation, const char *path, struc
 
 static int open_log(struct installation *installation, struct sr_err *err)
 {
-    int status = sr_raftlog_open(&installation->options->log, &installation->log,
-                                 &installation->log_state, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "open log");
+    SR_TRY_PREFIX(sr_raftlog_open(&installation->options->log, &installation->log,
+                                  &installation->log_state, err),
+                  err, "open log");
+    return SR_OK;
 }
 
 /* Swap the states, after removing what an earlier installation has left. */
@@ -261,5 +262,6 @@ int sr_install(const struct sr_datadir *dir, const struct sr_install_options *op
     int status = install(&installation, err);
     sr_buf_close(&installation.point.configuration);
     sr_raftlog_close(installation.log);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "install the snapshot in %s", dir->path);
+    SR_TRY_PREFIX(status, err, "install the snapshot in %s", dir->path);
+    return SR_OK;
 }

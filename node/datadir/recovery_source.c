@@ -63,8 +63,8 @@ static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
                                          .cluster_id = source->cluster_id,
                                          .member_id = source->member_id};
     SR_TRY_PREFIX(sr_store_open(&store, &source->store, err), err, "state");
-    int status = sr_raftlog_open(&raftlog, &source->log, &source->log_state, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "log");
+    SR_TRY_PREFIX(sr_raftlog_open(&raftlog, &source->log, &source->log_state, err), err, "log");
+    return SR_OK;
 }
 
 /* ---- Scanning the log ---- */
@@ -143,8 +143,8 @@ static int open_source(const char *dir, struct sr_master_key_source master_key, 
 int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key,
                             const char *copy, struct sr_recovery_source *ret, struct sr_err *err)
 {
-    int status = open_source(dir, master_key, copy, ret, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
+    SR_TRY_PREFIX(open_source(dir, master_key, copy, ret, err), err, "%s", dir);
+    return SR_OK;
 }
 
 int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
@@ -181,7 +181,8 @@ const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recover
 
 int sr_recovery_source_replay(struct sr_recovery_source *source, struct sr_err *err)
 {
-    int status =
-        sr_entries_replay(source->store, source->log, source->log_state.last_index, true, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s: apply its log", source->dir);
+    SR_TRY_PREFIX(
+        sr_entries_replay(source->store, source->log, source->log_state.last_index, true, err), err,
+        "%s: apply its log", source->dir);
+    return SR_OK;
 }

@@ -85,22 +85,22 @@ static bool pace(void *arg, size_t bytes)
 static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *writer,
                        struct sr_err *err)
 {
-    struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(copy_job->reencrypt->store, &reader, err);
-    while (status == SR_OK && !chunk.last) {
-        status = sr_snapshot_reader_next(reader, &chunk, err);
-        if (status == SR_LIMIT) {
-            status = sr_clock_sleep(100, copy_job->reencrypt->stop) ? SR_OK : status;
-        } else if (status == SR_OK) {
-            status = pace(copy_job, chunk.data.size)
-                         ? sr_snapshot_writer_put(writer, &chunk, err)
-                         : sr_err_set(err, SR_CLOSED, "node is shutting down");
+    SR_TRY(sr_snapshot_reader_open(copy_job->reencrypt->store, &reader, err));
+    while (!chunk.last) {
+        int status = sr_snapshot_reader_next(reader, &chunk, err);
+        if (status == SR_LIMIT && sr_clock_sleep(100, copy_job->reencrypt->stop)) {
+            continue;
         }
+        SR_TRY(status);
+        if (!pace(copy_job, chunk.data.size)) {
+            return sr_err_set(err, SR_CLOSED, "node is shutting down");
+        }
+        SR_TRY(sr_snapshot_writer_put(writer, &chunk, err));
     }
-    sr_snapshot_reader_close(reader);
     copy_job->total = copy_job->done;
-    return status;
+    return SR_OK;
 }
 
 static int copy_state(struct copy_job *copy_job)

@@ -87,17 +87,15 @@ static int find_promotion(const struct sr_failover_storage *storage, Strongroom_
 {
     const struct sr_raftlog_state *state = storage->log_state;
     SR_AUTO(sr_buf_wipe) struct sr_buf scratch = {0};
-    int status = SR_OK;
     *ret = NULL;
-    for (uint64_t index = state->last_index;
-         status == SR_OK && *ret == NULL && index >= state->first_index &&
-         state->last_index - index < SR_PROMOTION_ENTRIES;
+    for (uint64_t index = state->last_index; *ret == NULL && index >= state->first_index &&
+                                             state->last_index - index < SR_PROMOTION_ENTRIES;
          index--) {
         struct sr_raftlog_entry entry;
-        status = sr_raftlog_read(storage->log, index, &scratch, &entry, err);
-        *ret = status == SR_OK ? lineage_in(&entry, index) : NULL;
+        SR_TRY(sr_raftlog_read(storage->log, index, &scratch, &entry, err));
+        *ret = lineage_in(&entry, index);
     }
-    return status;
+    return SR_OK;
 }
 
 static int append_configuration(const struct sr_failover_storage *storage,

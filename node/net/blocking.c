@@ -209,8 +209,6 @@ static int do_handshake(struct sr_blocking *blocking, const struct sr_blocking_t
         }
         SR_TRY(wait_or_fail(blocking, done, deadline_ms, err));
     }
-    int status = SR_OK;
-    return status;
 }
 
 int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *tls,

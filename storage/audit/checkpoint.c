@@ -118,8 +118,8 @@ int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoin
                              struct sr_err *err)
 {
     *ret = (struct sr_audit_checkpoint){0};
-    int status = unpack_checkpoint(document, ret, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "in the checkpoint");
+    SR_TRY_PREFIX(unpack_checkpoint(document, ret, err), err, "in the checkpoint");
+    return SR_OK;
 }
 
 void sr_audit_checkpoint_close(struct sr_audit_checkpoint *checkpoint)

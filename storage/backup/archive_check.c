@@ -156,18 +156,15 @@ static int check_request(struct sr_archive_check *check, const struct sr_dedup_e
 static int check_requests(struct sr_archive_check *check, struct sr_reader *reader,
                           struct sr_err *err)
 {
-    struct sr_dedup_entry *item = NULL;
-
     if (sr_reader_left(reader) == 0) {
         return sr_err_set(err, SR_CORRUPT, "empty chunk of deduplication entries");
     }
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(reader) > 0) {
+    while (sr_reader_left(reader) > 0) {
+        SR_AUTO_PTR(sr_free) struct sr_dedup_entry *item = NULL;
         SR_TRY(sr_snapshot_request_read(reader, &item, err));
-        status = check_request(check, item, err);
-        sr_free(item);
+        SR_TRY(check_request(check, item, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Leases come before all other records. */
@@ -175,32 +172,31 @@ static int check_leases(struct sr_archive_check *check, struct sr_reader *reader
                         struct sr_err *err)
 {
     bool full = check->info.header.kind == SR_ARCHIVE_FULL;
-    int status = SR_OK;
 
     if (sr_reader_left(reader) == 0 || (!full && !check->has_leases) ||
         (full && check->info.chunks > sr_snapshot_lease_chunks(check->lease_count)) ||
         check->position.versions + check->position.requests > 0) {
         return sr_err_set(err, SR_CORRUPT, "unexpected chunk of leases");
     }
-    for (; status == SR_OK && sr_reader_left(reader) > 0; check->leases++) {
+    for (; sr_reader_left(reader) > 0; check->leases++) {
         struct sr_lease lease;
-        status = sr_snapshot_lease_read(reader, &lease, err);
+        SR_TRY(sr_snapshot_lease_read(reader, &lease, err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int check_audit(struct sr_archive_check *check, struct sr_reader *reader, struct sr_err *err)
 {
     struct sr_audit_block block;
-    int status = SR_OK;
 
     do {
-        status = check->position.versions == 0 && sr_audit_block_read(reader, &block)
-                     ? sr_audit_link_advance(&check->audit, &block, err)
-                     : sr_audit_corrupt(err, check->audit.number + 1,
-                                        "a block is truncated or out of order");
-    } while (status == SR_OK && sr_reader_left(reader) > 0);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
+        SR_TRY_PREFIX(check->position.versions == 0 && sr_audit_block_read(reader, &block)
+                          ? sr_audit_link_advance(&check->audit, &block, err)
+                          : sr_audit_corrupt(err, check->audit.number + 1,
+                                             "a block is truncated or out of order"),
+                      err, "audit log");
+    } while (sr_reader_left(reader) > 0);
+    return SR_OK;
 }
 
 static int check_trailer(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
@@ -268,16 +264,12 @@ static int check_chunk(struct sr_archive_check *check, struct sr_bytes data, str
 {
     struct sr_archive_info *info = &check->info;
     uint64_t number = info->chunks;
-    int status;
 
     if (data.size == 0 || data.size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "chunk %llu: it has %zu bytes",
                           (unsigned long long)number, data.size);
     }
-    status = check_content(check, data, err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "chunk %llu", (unsigned long long)number);
-    }
+    SR_TRY_PREFIX(check_content(check, data, err), err, "chunk %llu", (unsigned long long)number);
     info->chunks++;
     info->plain_bytes += data.size;
     info->versions = check->position.versions;

@@ -46,8 +46,7 @@ static int hash_bytes(void *arg, const void *data, size_t size, struct sr_err *e
     if (EVP_DigestUpdate(digest->all, data, size) != 1) {
         return failed(err);
     }
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+    while (sr_reader_left(&reader) > 0) {
         size_t space = SR_ARCHIVE_GROUP_BYTES - digest->group_bytes;
         size_t left = sr_reader_left(&reader);
         struct sr_bytes chunk = sr_read_bytes(&reader, left < space ? left : space);
@@ -56,11 +55,10 @@ static int hash_bytes(void *arg, const void *data, size_t size, struct sr_err *e
         }
         digest->group_bytes += chunk.size;
         if (digest->group_bytes == SR_ARCHIVE_GROUP_BYTES) {
-            status = end_group(digest, err);
+            SR_TRY(end_group(digest, err));
         }
     }
     digest->bytes += size;
-    SR_TRY(status);
     if (digest->next != NULL) {
         SR_TRY(digest->next->put(digest->next->arg, data, size, err));
     }

@@ -43,16 +43,15 @@ static int get(struct sr_archive_reader *reader, uint8_t *out, size_t size, size
 {
     size_t filled = 0;
     size_t got = 1;
-    int status = SR_OK;
 
-    while (status == SR_OK && filled < size && got > 0) {
+    while (filled < size && got > 0) {
         got = 0;
-        status = reader->source->get(reader->source->arg, out + filled, size - filled, &got, err);
-        filled += status == SR_OK ? got : 0;
+        SR_TRY(reader->source->get(reader->source->arg, out + filled, size - filled, &got, err));
+        filled += got;
     }
     reader->bytes += filled;
     *ret_size = filled;
-    return status;
+    return SR_OK;
 }
 
 static int truncated(struct sr_err *err)
@@ -325,22 +324,20 @@ int sr_archive_reader_next(struct sr_archive_reader *reader, struct sr_snapshot_
     }
     status = next(reader, ret, err);
     reader->failed = status != SR_OK;
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "read an archive");
+    SR_TRY_PREFIX(status, err, "read an archive");
+    return SR_OK;
 }
 
 int sr_archive_verify(const struct sr_archive_source *source, const struct sr_archive_keys *keys,
                       struct sr_archive_info *ret, struct sr_err *err)
 {
-    struct sr_archive_reader *reader = NULL;
+    SR_AUTO_PTR(sr_archive_reader_close) struct sr_archive_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_archive_reader_open(source, keys, &reader, err);
+    SR_TRY(sr_archive_reader_open(source, keys, &reader, err));
 
-    while (status == SR_OK && !chunk.last) {
-        status = sr_archive_reader_next(reader, &chunk, err);
+    while (!chunk.last) {
+        SR_TRY(sr_archive_reader_next(reader, &chunk, err));
     }
-    if (status == SR_OK) {
-        sr_archive_reader_info(reader, ret);
-    }
-    sr_archive_reader_close(reader);
-    return status;
+    sr_archive_reader_info(reader, ret);
+    return SR_OK;
 }

@@ -220,7 +220,8 @@ static int write_archive(struct stream *stream, struct sr_archive_header *header
     struct writer writer;
     int status = write_content(stream, header, options, sink, &writer, ret, err);
     writer_close(&writer);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "write an archive");
+    SR_TRY_PREFIX(status, err, "write an archive");
+    return SR_OK;
 }
 
 static uint64_t cluster_of(const struct sr_store *store, const struct sr_archive_options *options)

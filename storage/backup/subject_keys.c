@@ -64,7 +64,7 @@ static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState e
     sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);
     sr_buf_append_u32(out, (uint32_t)size);
-    (void)strongroom__erasure_state__pack(&erasure_state, sr_buf_extend(out, size));
+    sr_message_append(out, &erasure_state.base);
     for (uint32_t first = 0; first <= point.rows; first += SR_SUBJECT_CHUNK_ROWS) {
         SR_TRY(sr_subjects_pack(table, point, first, out, err));
     }

@@ -53,7 +53,7 @@ int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], stru
         return sr_err_set(err, SR_INVALID, "the document is too large: %zu bytes", size);
     }
     append_frame(out, size);
-    (void)strongroom__signed_document__pack(&document, sr_buf_extend(out, size));
+    sr_message_append(out, &document.base);
     return SR_OK;
 }
 

@@ -62,13 +62,12 @@ static int add_version(struct export *export, struct sr_snapshot_version *versio
 static int collect_leases(struct export *export, struct sr_bytes chunk, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data + 1, chunk.size - 1);
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+    while (sr_reader_left(&reader) > 0) {
         struct sr_lease lease;
-        status = sr_snapshot_lease_read(&reader, &lease, err);
+        SR_TRY(sr_snapshot_lease_read(&reader, &lease, err));
         sr_buf_append(&export->leases, &lease, sizeof(lease));
     }
-    return status;
+    return SR_OK;
 }
 
 /* As etcd sorts them, by their bytes: negative ones come last. */

@@ -69,7 +69,7 @@ static void pack_erasure_state(const struct sr_import *import, struct sr_buf *ou
     state.n_patterns = import->pattern_count;
     size_t size = strongroom__erasure_state__get_packed_size(&state);
     sr_buf_append_u32(out, (uint32_t)size);
-    strongroom__erasure_state__pack(&state, sr_buf_extend(out, size));
+    sr_message_append(out, &state.base);
 }
 
 /* Generate the first epoch key for the patterns of @import, which must outlive @subjects. Close

@@ -247,7 +247,7 @@ static int pack_auth_state(struct parser *parser, struct sr_buf *out, struct sr_
         return sr_err_set(err, SR_LIMIT, "users and roles take %zu bytes; the limit is %zu", size,
                           (size_t)SR_USERS_BYTES_MAX);
     }
-    (void)strongroom__auth_state__pack(state, sr_buf_extend(out, size));
+    sr_message_append(out, &state->base);
     return SR_OK;
 }
 

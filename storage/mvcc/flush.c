@@ -54,19 +54,17 @@ static int put_log(struct flush *flush, struct sr_err *err)
 {
     const struct sr_memtable_entry *entry = sr_memtable_log(flush->memtable, 0, 0);
     SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
-    MDB_cursor *cursor;
-    int status = mdb_cursor_open(flush->txn, flush->store->lmdb.log, &cursor);
-
-    if (status != 0) {
-        return sr_lmdb_failed(status, "write log", err);
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    int code = mdb_cursor_open(flush->txn, flush->store->lmdb.log, &cursor);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "write log", err);
     }
-    for (; status == SR_OK && entry != NULL; entry = sr_memtable_log_next(entry)) {
+    for (; entry != NULL; entry = sr_memtable_log_next(entry)) {
         /* Startup treats later revisions as corruption. */
         sr_check(entry->version.mod_revision <= flush->state.revision);
-        status = put_record(flush, cursor, entry, &plain, err);
+        SR_TRY(put_record(flush, cursor, entry, &plain, err));
     }
-    mdb_cursor_close(cursor);
-    return status;
+    return SR_OK;
 }
 
 static int fill(struct flush *flush, struct sr_err *err)

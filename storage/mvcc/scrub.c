@@ -162,6 +162,7 @@ static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, st
 static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, struct sr_err *err)
 {
     const struct sr_audit_span *span = &batch->audit;
+    SR_AUTO(sr_audit_cursor_close)
     struct sr_audit_cursor cursor = {
         .span = *span, .decryptor = &batch->decryptor, .txn = batch->pages.txn, .has_table = true};
     struct sr_audit_block block;
@@ -172,14 +173,11 @@ static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, 
             "replayed, or the head was rolled back: blocks exist after the head");
         return sr_err_prefix(err, "audit log");
     }
-    int status =
-        sr_audit_seek(&cursor, first > span->base.number ? first - 1 : span->base.number, err);
-    while (status == SR_OK &&
-           cursor.at.number < (is_last ? span->head.number : batch->audit_checked)) {
-        status = sr_audit_next(&cursor, &block, err);
+    SR_TRY(sr_audit_seek(&cursor, first > span->base.number ? first - 1 : span->base.number, err));
+    while (cursor.at.number < (is_last ? span->head.number : batch->audit_checked)) {
+        SR_TRY(sr_audit_next(&cursor, &block, err));
     }
-    sr_audit_cursor_close(&cursor);
-    return status;
+    return SR_OK;
 }
 
 /* ---- Tables ---- */

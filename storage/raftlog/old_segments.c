@@ -22,10 +22,8 @@
 
 static int in_segment(int status, uint64_t number, struct sr_err *err)
 {
-    if (status != SR_OK) {
-        sr_err_prefix(err, "segment %llu", (unsigned long long)number);
-    }
-    return status;
+    SR_TRY_PREFIX(status, err, "segment %llu", (unsigned long long)number);
+    return SR_OK;
 }
 
 static int read_successor(struct sr_raftlog *log, uint64_t number,

@@ -158,10 +158,7 @@ static int check_unknown_segments(struct sr_raftlog *log, const struct listing *
         } else if (number == log->vote.newest + 1) {
             status = sr_raftlog_scan_unused(log, number, err);
         }
-        if (status != SR_OK) {
-            sr_err_prefix(err, "segment %llu", (unsigned long long)number);
-            return status;
-        }
+        SR_TRY_PREFIX(status, err, "segment %llu", (unsigned long long)number);
     }
     return SR_OK;
 }
@@ -367,10 +364,7 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
 
     int status = load_log(options, &listing, &found, log, err);
     sr_free(listing.numbers);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "raft log %s", log->dir);
-        return status;
-    }
+    SR_TRY_PREFIX(status, err, "raft log %s", log->dir);
     atomic_store(&log->has_metadata, listing.metadata);
     log->pending.base = log->index.last_index;
     atomic_store(&log->durable_term, log->vote.term);

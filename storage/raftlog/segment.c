@@ -36,15 +36,14 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
     }
     SR_AUTO(sr_buf_close) struct sr_buf buffer = {0};
     const uint8_t *zeros = memset(sr_raftlog_aligned(&buffer, ZEROS_BYTES), 0, ZEROS_BYTES);
-    int status = SR_OK;
-    for (uint64_t at = 0; at < size && status == SR_OK; at += ZEROS_BYTES) {
+    for (uint64_t at = 0; at < size; at += ZEROS_BYTES) {
         size_t chunk = size - at < ZEROS_BYTES ? (size_t)(size - at) : ZEROS_BYTES;
-        status = sr_raftlog_write_file(log, fd, zeros, chunk, at, "zeros", err);
+        SR_TRY(sr_raftlog_write_file(log, fd, zeros, chunk, at, "zeros", err));
         if (log->is_direct && atomic_load(&log->is_prepare_throttled)) {
             (void)sr_clock_sleep(ZEROS_PAUSE_MS, NULL);
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static int fill_and_sync(struct sr_raftlog *log, int fd, const char *name, uint64_t size,

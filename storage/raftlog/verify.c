@@ -107,5 +107,6 @@ int sr_raftlog_verify(struct sr_raftlog *log, struct sr_err *err)
     if (status == SR_KEY || status == SR_FORMAT) { /* this process has read or written them */
         status = err->status = SR_CORRUPT;
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "raft log %s", log->dir);
+    SR_TRY_PREFIX(status, err, "raft log %s", log->dir);
+    return SR_OK;
 }

@@ -9,18 +9,16 @@
 
 int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err *err)
 {
-    struct sr_snapshot_reader *reader = NULL;
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(store, &reader, err);
 
     *ret_bytes = 0;
-    SR_TRY(status);
-    while (status == SR_OK) {
-        status = sr_snapshot_reader_next(reader, &chunk, err);
-        *ret_bytes += status == SR_OK ? chunk.data.size : 0;
+    SR_TRY(sr_snapshot_reader_open(store, &reader, err));
+    while (!chunk.last) {
+        SR_TRY(sr_snapshot_reader_next(reader, &chunk, err));
+        *ret_bytes += chunk.data.size;
     }
-    sr_snapshot_reader_close(reader);
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return SR_OK;
 }
 
 int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],

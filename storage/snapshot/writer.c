@@ -244,23 +244,20 @@ static int put_requests(struct sr_snapshot_writer *writer, struct sr_reader *rea
                         struct sr_err *err)
 {
     struct sr_snapshot_position *position = &writer->position;
-    struct sr_dedup_entry *item = NULL;
-    int status = SR_OK;
 
-    while (status == SR_OK && sr_reader_left(reader) > 0) {
+    while (sr_reader_left(reader) > 0) {
+        SR_AUTO_PTR(sr_free) struct sr_dedup_entry *item = NULL;
         SR_TRY(sr_snapshot_request_read(reader, &item, err));
         if (position->requests == writer->point.request_count ||
             item->number != position->request || position->versions > 0) {
-            status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
-                                (unsigned long long)item->number);
-        } else {
-            status = sr_requests_import(writer->store, item, err);
+            return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
+                              (unsigned long long)item->number);
         }
-        sr_free(item);
+        SR_TRY(sr_requests_import(writer->store, item, err));
         position->request++;
         position->requests++;
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_reader *reader,
@@ -476,15 +473,12 @@ static int check_and_put(struct sr_snapshot_writer *writer, const struct sr_snap
 static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
                      bool is_hashed, struct sr_err *err)
 {
-    int status;
-
     if (writer->failed) {
         return sr_err_set(err, SR_CLOSED, "stage snapshot: aborted by an earlier error");
     }
-    status = check_and_put(writer, chunk, is_hashed, err);
-    return status == SR_OK ? SR_OK
-                           : sr_err_prefix(err, "stage snapshot: chunk %llu",
-                                           (unsigned long long)chunk->number);
+    SR_TRY_PREFIX(check_and_put(writer, chunk, is_hashed, err), err, "stage snapshot: chunk %llu",
+                  (unsigned long long)chunk->number);
+    return SR_OK;
 }
 
 int sr_snapshot_writer_put(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
@@ -564,5 +558,6 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     }
     status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
     writer->failed = status != SR_OK;
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage snapshot");
+    SR_TRY_PREFIX(status, err, "stage snapshot");
+    return SR_OK;
 }

@@ -123,8 +123,9 @@ static int request(struct exchange *exchange, const char *method, const char *ba
 
 static int parse_response(struct exchange *exchange, struct sr_credentials *ret, struct sr_err *err)
 {
-    int status = sr_credentials_parse(exchange->response, exchange->response_size, "", ret, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", exchange->provider);
+    SR_TRY_PREFIX(sr_credentials_parse(exchange->response, exchange->response_size, "", ret, err),
+                  err, "%s", exchange->provider);
+    return SR_OK;
 }
 
 /* Make @text the token, without trailing white space. It must fit into a header. */

@@ -356,9 +356,8 @@ static int check_range(const struct stat *info, uint64_t offset, uint64_t *size,
 static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_t size,
                       sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
-    int status = SR_OK;
     SR_AUTO_PTR(sr_free) uint8_t *data = sr_alloc(SR_FILE_TRANSFER_BYTES);
-    while (size > 0 && status == SR_OK) {
+    while (size > 0) {
         ssize_t got = pread(fd, data, size < SR_FILE_TRANSFER_BYTES ? size : SR_FILE_TRANSFER_BYTES,
                             (off_t)offset);
         if (got < 0 && errno == EINTR) {
@@ -376,10 +375,10 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
         target->stats.received_bytes += (uint64_t)got;
         atomic_fetch_add_explicit(&target->moved_bytes, (unsigned long long)got,
                                   memory_order_relaxed);
-        status = on_data(arg, data, (size_t)got, err);
+        SR_TRY(on_data(arg, data, (size_t)got, err));
         (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)got, &target->canceled);
     }
-    return status;
+    return SR_OK;
 }
 
 static int file_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
@@ -479,16 +478,15 @@ static int walk_one(const char *root, const char *parent, const char *prefix,
 static int walk(const char *dir, const char *prefix, struct sr_file_names *names,
                 struct sr_err *err)
 {
-    struct sr_file_names dirs = {0};
-    int status = walk_one(dir, "", prefix, names, &dirs, err);
-    for (size_t i = 0; i < dirs.count && status == SR_OK; i++) {
-        status = walk_one(dir, dirs.names[i], prefix, names, &dirs, err);
+    SR_AUTO(names_close) struct sr_file_names dirs = {0};
+    SR_TRY(walk_one(dir, "", prefix, names, &dirs, err));
+    for (size_t i = 0; i < dirs.count; i++) {
+        SR_TRY(walk_one(dir, dirs.names[i], prefix, names, &dirs, err));
     }
-    names_close(&dirs);
     if (names->count > 0) {
         qsort(names->names, names->count, sizeof(*names->names), compare_names);
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Head, list, remove ---- */

@@ -304,17 +304,16 @@ static int abort_upload(struct sr_s3 *s3, const char *name, const char *upload, 
 static int clean_page(struct sr_s3 *s3, const struct page *page, const char *prefix,
                       uint64_t before_ms, uint64_t *count, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (size_t i = 0; i < page->count && status == SR_OK; i++) {
+    for (size_t i = 0; i < page->count; i++) {
         const struct entry *entry = &page->entries[i];
         const char *name = name_of(s3, entry->key);
         if (name != NULL && strncmp(name, prefix, strlen(prefix)) == 0 &&
             (before_ms == UINT64_MAX || (entry->when_ms != 0 && entry->when_ms < before_ms))) {
-            status = abort_upload(s3, name, entry->id, err);
-            *count += status == SR_OK;
+            SR_TRY(abort_upload(s3, name, entry->id, err));
+            (*count)++;
         }
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,

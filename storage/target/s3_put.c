@@ -491,10 +491,8 @@ static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
                                     .body_size = (size_t)size};
     int status = sr_s3_request_run(put->s3, &request, err);
     sr_s3_request_close(&request);
-    if (status != SR_OK) {
-        sr_err_prefix(err, "the object was uploaded, but is not locked");
-    }
-    return status;
+    SR_TRY_PREFIX(status, err, "the object was uploaded, but is not locked");
+    return SR_OK;
 }
 
 /* A server without object lock may treat the lock request as a put and overwrite the object, so

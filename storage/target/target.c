@@ -248,10 +248,7 @@ int sr_target_put_finish(struct sr_target_put *put, struct sr_target_object *ret
     if (may_withdraw && withdraw(target, name, err) != SR_OK) { /* a failed put may have arrived */
         status = SR_REJECTED;
     }
-    if (status != SR_OK) {
-        sr_err_prefix(err, "%s: put %s", target->title, name);
-        return status;
-    }
+    SR_TRY_PREFIX(status, err, "%s: put %s", target->title, name);
     if (ret != NULL) {
         *ret = object;
     }
@@ -355,9 +352,9 @@ int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_tar
     if (target->kind->list_versions == NULL) {
         return sr_target_list(target, prefix, each, arg, err);
     }
-    int status = target->kind->list_versions(target, prefix, each, arg, err);
-    return status == SR_OK ? SR_OK
-                           : sr_err_prefix(err, "%s: list versions of %s", target->title, prefix);
+    SR_TRY_PREFIX(target->kind->list_versions(target, prefix, each, arg, err), err,
+                  "%s: list versions of %s", target->title, prefix);
+    return SR_OK;
 }
 
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,

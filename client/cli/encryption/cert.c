@@ -8,12 +8,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/file.h"
 #include "client/cli/core/command.h"
 #include "client/cli/encryption/certificate.h"
 #include "client/cli/util/output.h"
 
-#define PATH_BYTES_MAX 4096
-#define DAYS_MAX       36500
+#define DAYS_MAX 36500
 
 /* Returns whether @text has 1 to @max characters of @alphabet, and does not start with '-' or
  * '.'. */
@@ -34,7 +34,7 @@ static int reject(const struct command_context *ctx, const char *value, const ch
 }
 
 struct paths {
-    char file[PATH_BYTES_MAX], key[PATH_BYTES_MAX], ca[PATH_BYTES_MAX], ca_key[PATH_BYTES_MAX];
+    char file[PATH_MAX], key[PATH_MAX], ca[PATH_MAX], ca_key[PATH_MAX];
 };
 
 /* Builds the paths in --dir, and points @request to the CA's. Returns false if one is too long. */
@@ -42,12 +42,10 @@ static bool make_paths(const struct command_context *ctx, const char *stem, cons
                        struct paths *paths, struct sr_certificate_request *request)
 {
     const char *dir = option_text(ctx, "--dir", "");
-    request->ca_certificate = paths->ca;
-    request->ca_key = paths->ca_key;
-    return snprintf(paths->file, PATH_BYTES_MAX, "%s/%s.%s", dir, stem, suffix) < PATH_BYTES_MAX &&
-           snprintf(paths->key, PATH_BYTES_MAX, "%s/%s.key", dir, stem) < PATH_BYTES_MAX &&
-           snprintf(paths->ca, PATH_BYTES_MAX, "%s/ca.crt", dir) < PATH_BYTES_MAX &&
-           snprintf(paths->ca_key, PATH_BYTES_MAX, "%s/ca.key", dir) < PATH_BYTES_MAX;
+    request->ca_certificate = sr_path_join(paths->ca, dir, "ca.crt");
+    request->ca_key = sr_path_join(paths->ca_key, dir, "ca.key");
+    return snprintf(paths->file, PATH_MAX, "%s/%s.%s", dir, stem, suffix) < PATH_MAX &&
+           snprintf(paths->key, PATH_MAX, "%s/%s.key", dir, stem) < PATH_MAX;
 }
 
 static int create(struct command_context *ctx, struct sr_certificate_request request)

@@ -72,7 +72,8 @@ static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *
     struct sr_json_tree tree;
     int status = parse_line(pass, line, &tree, err);
     json_decref(tree.root);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "line %" PRId64, pass->lines);
+    SR_TRY_PREFIX(status, err, "line %" PRId64, pass->lines);
+    return SR_OK;
 }
 
 /* Processes the complete lines of @text, and leaves the remainder in it. */

@@ -91,10 +91,8 @@ static int import_cluster(struct import *import)
     progress_show("importing the snapshot");
     int status = import_snapshot(import, fd);
     close(fd);
-    return status == SR_OK
-               ? SR_OK
-               : sr_err_prefix(err, "%s",
-                               import->file != NULL ? import->file : "the etcd snapshot");
+    SR_TRY_PREFIX(status, err, "%s", import->file != NULL ? import->file : "the etcd snapshot");
+    return SR_OK;
 }
 
 static int run_import(struct command_context *ctx)

@@ -125,20 +125,17 @@ int sr_live_etcd_fetch(const struct sr_remote *etcd, int *ret_fd, int64_t *ret_r
                        struct sr_err *err)
 {
     char *password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
+    SR_AUTO_SECRET_FREE(password, INPUT_PASSWORD_BYTES);
     const char *path = etcd->settings[SETTING_PASSWORD_FILE];
-    int status = path == NULL || input_password(path, NULL, "", password, err) == SR_OK
-                     ? SR_OK
-                     : sr_err_prefix(err, "--password-file");
-    char *list = sr_strdup(etcd->settings[SETTING_ENDPOINTS]);
-    char *rest = NULL;
     *ret_fd = -1;
-    for (const char *endpoint = strtok_r(list, ",", &rest);
-         status == SR_OK && *ret_fd < 0 && endpoint != NULL;
+    if (path != NULL) {
+        SR_TRY_PREFIX(input_password(path, NULL, "", password, err), err, "--password-file");
+    }
+    SR_AUTO_PTR(sr_free) char *list = sr_strdup(etcd->settings[SETTING_ENDPOINTS]);
+    char *rest = NULL;
+    for (const char *endpoint = strtok_r(list, ",", &rest); *ret_fd < 0 && endpoint != NULL;
          endpoint = strtok_r(NULL, ",", &rest)) {
         *ret_fd = fetch_from(etcd, endpoint, password, ret_revision);
     }
-    sr_free(list);
-    sr_secret_free(password, INPUT_PASSWORD_BYTES);
-    SR_TRY(status);
     return *ret_fd < 0 ? sr_err_set(err, SR_NETWORK, "no endpoint returned a snapshot") : SR_OK;
 }

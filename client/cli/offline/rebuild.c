@@ -192,8 +192,9 @@ static int check_is_down(struct rebuild *rebuild, const Members *members, const 
 
 static int remove_old(struct rebuild *rebuild, const Member *old)
 {
-    int status = members_remove(rebuild->remote, old, rebuild->force, &rebuild->err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(&rebuild->err, "remove the old member");
+    SR_TRY_PREFIX(members_remove(rebuild->remote, old, rebuild->force, &rebuild->err),
+                  &rebuild->err, "remove the old member");
+    return SR_OK;
 }
 
 /* The role in the configuration is only the initial one, which a failover or switchover changes. */

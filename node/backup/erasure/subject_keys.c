@@ -513,7 +513,8 @@ int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, stru
         sr_backup_secret_free(round.secret);
         sr_shared_unref(round.erasure_state);
         if (!round.is_superseded || round.is_last) {
-            return status == SR_OK ? SR_OK : sr_err_prefix(err, "subject keys");
+            SR_TRY_PREFIX(status, err, "subject keys");
+            return SR_OK;
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }

@@ -42,10 +42,10 @@ struct download {
 int sr_fetch_path(const struct sr_fetch *fetch, const struct sr_manifest *manifest,
                   char ret_path[PATH_MAX], struct sr_err *err)
 {
-    int size = snprintf(ret_path, PATH_MAX, "%s/%s", fetch->dir, manifest->body->object);
-    if (size < 0 || size + 8 >= PATH_MAX) {
+    if (strlen(fetch->dir) + 1 + strlen(manifest->body->object) + 8 >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "%s: path is too long", fetch->dir);
     }
+    sr_path_join(ret_path, fetch->dir, manifest->body->object);
     for (char *at = ret_path + strlen(fetch->dir) + 1; *at != '\0'; at++) {
         *at = (char)(*at == '/' ? '-' : *at);
     }

@@ -23,17 +23,16 @@ static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_m
                        struct sr_err *err)
 {
     const struct sr_object_parts *list = planner->incrementals;
-    int status = SR_OK;
-    for (size_t i = 1; status == SR_OK && *ret == NULL && i <= planner->incremental_count &&
-                       i <= NEWEST_MAX && list[planner->incremental_count - i].revision > revision;
+    for (size_t i = 1; *ret == NULL && i <= planner->incremental_count && i <= NEWEST_MAX &&
+                       list[planner->incremental_count - i].revision > revision;
          i++) {
-        status = sr_plan_open(planner, &list[planner->incremental_count - i], ret, err);
+        SR_TRY(sr_plan_open(planner, &list[planner->incremental_count - i], ret, err));
         if (*ret != NULL && !sr_plan_is_trusted(planner, *ret)) {
             sr_manifest_free(*ret);
             *ret = NULL;
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static const struct sr_manifest *later_of(const struct sr_manifest *a, const struct sr_manifest *b)

@@ -75,7 +75,8 @@ static int put_step(struct staging *staging, struct sr_err *err)
     (void)posix_fadvise(staging->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     int status = put_archive(staging, manifest, err);
     close(staging->fd);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", manifest->body->object);
+    SR_TRY_PREFIX(status, err, "%s", manifest->body->object);
+    return SR_OK;
 }
 
 /* ---- Verifying the result ---- */
@@ -115,14 +116,12 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
                           struct sr_err *err)
 {
     const struct sr_plan *plan = staging->stage->plan;
-    int status = SR_OK;
-    for (; status == SR_OK && staging->number < plan->step_count; staging->number++) {
+    for (; staging->number < plan->step_count; staging->number++) {
         if (staging->number > 0 && sr_staged_is_complete(staging->staged)) {
             break;
         }
-        status = put_step(staging, err);
+        SR_TRY(put_step(staging, err));
     }
-    SR_TRY(status);
     SR_TRY(sr_staged_finish(staging->staged, &result->staged, err));
     return compare_hash(staging, result, err);
 }

@@ -232,7 +232,8 @@ int sr_staged_end(struct sr_staged *staged, struct sr_err *err)
         status = sr_staged_end_incremental(staged, err);
     }
     staged->phase = status == SR_OK ? SR_STAGED_READY : SR_STAGED_FAILED;
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");
+    SR_TRY_PREFIX(status, err, "stage an archive");
+    return SR_OK;
 }
 
 static int read_chunk(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)

@@ -56,7 +56,8 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
         }
     }
     sr_free(list.names);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "subject keys");
+    SR_TRY_PREFIX(status, err, "subject keys");
+    return SR_OK;
 }
 
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,

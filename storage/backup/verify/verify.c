@@ -153,12 +153,11 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
 static int compare_bytes(struct stream *stream, struct sr_err *err)
 {
     const struct sr_manifest *manifest = stream->manifest;
-    int status = SR_OK;
-    while (status == SR_OK && stream->offset < manifest->body->size) {
-        status = next_group(stream, err);
+    while (stream->offset < manifest->body->size) {
+        SR_TRY(next_group(stream, err));
         stream->offset += stream->filled;
     }
-    return status;
+    return SR_OK;
 }
 
 static int read_records(struct stream *stream, const struct sr_recovery_private *key,

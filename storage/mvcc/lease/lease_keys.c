@@ -125,17 +125,16 @@ static int add_name(struct sr_lease_search *search, struct sr_view *view, struct
 /* The other tables of the view have been flushed, so their rows are in LMDB. */
 static int search_memory(struct sr_lease_search *search, struct sr_view *view, struct sr_err *err)
 {
-    int status = SR_OK;
     for (int i = 0; i < SR_TABLES_WITH_VALUES; i++) {
         const struct sr_memtable_entry *entry =
             view->tables[i] == NULL
                 ? NULL
                 : sr_memtable_leases_first(&view->tables[i]->by_lease, search->lease);
-        for (; entry != NULL && status == SR_OK; entry = entry->lease_next) {
-            status = add_name(search, view, sr_memtable_key(entry), err);
+        for (; entry != NULL; entry = entry->lease_next) {
+            SR_TRY(add_name(search, view, sr_memtable_key(entry), err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static int visit_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
@@ -174,30 +173,25 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
     start[ID_BYTES + search->last_size] = 0; /* the first position after the last row */
     MDB_val row = {ID_BYTES + search->last_size + (search->last_size > 0), start};
     MDB_val value = {0};
-    MDB_cursor *cursor = NULL;
-    int status = SR_OK;
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
     int code = mdb_cursor_open(view->txn, view->store->lmdb.attached, &cursor);
     if (code == 0) {
         code = mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE);
     }
     size_t seen = 0;
-    for (; code == 0 && status == SR_OK && has_lease_id(&row, start); seen++) {
+    for (; code == 0 && has_lease_id(&row, start); seen++) {
         if (seen >= max) {
-            status = SR_AGAIN;
-            break;
+            return SR_AGAIN;
         }
         seen += value.mv_size / SR_LINK_BYTES;
-        status = visit_row(search, view, &row, &value, err);
-        if (status == SR_OK) {
-            code = mdb_cursor_get(cursor, &row, &value, MDB_NEXT);
-        }
+        SR_TRY(visit_row(search, view, &row, &value, err));
+        code = mdb_cursor_get(cursor, &row, &value, MDB_NEXT);
     }
-    mdb_cursor_close(cursor);
     if (code != 0 && code != MDB_NOTFOUND) {
         (void)sr_lmdb_failed(code, "read the keys of a lease", &view->err);
         return sr_view_failed(view, err);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,

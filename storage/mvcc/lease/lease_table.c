@@ -110,23 +110,19 @@ int sr_leases_read(struct sr_decryptor *decryptor, MDB_txn *txn, uint64_t *after
     sr_put_u64(first, *after + 1);
     MDB_val key = {sizeof(first), first};
     MDB_val encrypted = {0};
-    MDB_cursor *cursor = NULL;
-    int status = SR_OK;
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
     int code = mdb_cursor_open(txn, decryptor->lmdb->lease, &cursor);
     if (code == 0) {
         code = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_RANGE);
     }
-    for (size_t i = 0; code == 0 && status == SR_OK && i < max; i++) {
+    for (size_t i = 0; code == 0 && i < max; i++) {
         struct sr_lease lease;
-        status = decrypt_row(decryptor, txn, &key, &encrypted, &lease, err);
-        if (status == SR_OK) {
-            sr_buf_append(out, &lease, sizeof(lease));
-            *after = lease.number;
-            code = mdb_cursor_get(cursor, &key, &encrypted, MDB_NEXT);
-        }
+        SR_TRY(decrypt_row(decryptor, txn, &key, &encrypted, &lease, err));
+        sr_buf_append(out, &lease, sizeof(lease));
+        *after = lease.number;
+        code = mdb_cursor_get(cursor, &key, &encrypted, MDB_NEXT);
     }
-    mdb_cursor_close(cursor);
-    return code == 0 || code == MDB_NOTFOUND ? status : sr_lmdb_failed(code, "read leases", err);
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read leases", err);
 }
 
 int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t since,
@@ -134,22 +130,20 @@ int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t s
 {
     MDB_val key = {0};
     MDB_val encrypted = {0};
-    MDB_cursor *cursor = NULL;
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
     struct sr_lease lease = {.revision = INT64_MAX};
-    int status = SR_OK;
     int code = mdb_cursor_open(txn, decryptor->lmdb->lease, &cursor);
     if (code == 0) {
         code = mdb_cursor_get(cursor, &key, &encrypted, MDB_LAST);
     }
-    while (code == 0 && status == SR_OK && lease.revision >= since) {
-        status = decrypt_row(decryptor, txn, &key, &encrypted, &lease, err);
-        if (status == SR_OK && lease.revision >= since) {
+    while (code == 0 && lease.revision >= since) {
+        SR_TRY(decrypt_row(decryptor, txn, &key, &encrypted, &lease, err));
+        if (lease.revision >= since) {
             sr_buf_append(out, &lease, sizeof(lease));
             code = mdb_cursor_get(cursor, &key, &encrypted, MDB_PREV);
         }
     }
-    mdb_cursor_close(cursor);
-    return code == 0 || code == MDB_NOTFOUND ? status : sr_lmdb_failed(code, "read leases", err);
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read leases", err);
 }
 
 /* Inserts the leases in @found into the in-memory table. */

@@ -188,27 +188,25 @@ static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index
     const struct sr_memtable_entry *first = after->next;
     SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     size_t count = 0;
-    int status = SR_OK;
 
     for (size_t round = 0; round < 2; round++) {
         struct sr_memtable_cursor later;
         sr_memtable_seek(&later, after->flushing, sr_memtable_key(first), true);
         after->next = first;
         size_t links = 0; /* each changes a random leaf */
-        for (count = 0;
-             status == SR_OK && count < max_entries && links < BATCH_LEAVES && after->next != NULL;
+        for (count = 0; count < max_entries && links < BATCH_LEAVES && after->next != NULL;
              count++) {
             const struct sr_memtable_entry *entry = after->next;
             links += entry->key_size / (SR_SHORT_NAME_BYTES_MAX + 1);
             after->next = entry->older != NULL ? entry->older : sr_memtable_next(&later, INT64_MAX);
             sr_memtable_prefetch(after->next);
             if (count % 5 % 2 == round) {
-                status = put_header(store, cursor, &scratch, entry, err);
+                SR_TRY(put_header(store, cursor, &scratch, entry, err));
             }
         }
     }
     after->flushed += count;
-    return status;
+    return SR_OK;
 }
 
 int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,

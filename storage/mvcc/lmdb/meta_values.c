@@ -64,10 +64,11 @@ int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
         return sr_err_set(err, SR_CORRUPT, "meta: %s is too short (%zu bytes)", name,
                           encrypted.mv_size);
     }
-    int status =
-        sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
-                         (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "meta: %s", name);
+    SR_TRY_PREFIX(sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
+                                   (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out,
+                                   err),
+                  err, "meta: %s", name);
+    return SR_OK;
 }
 
 int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,

@@ -238,9 +238,7 @@ int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct
                                   record->encrypted, plain, err);
 
     value->size = before;
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "record of revision %lld", (long long)version->mod_revision);
-    }
+    SR_TRY_PREFIX(status, err, "record of revision %lld", (long long)version->mod_revision);
     while (size > 0 && plain[size - 1] == 0) {
         size--;
     }

@@ -56,12 +56,11 @@ static inline bool may_advance(const struct erasure_builder *builder, ProtobufCB
 static int has_legacy(const struct sr_change *change, const struct sr_interval *interval,
                       int64_t revision, bool *ret, struct sr_err *err)
 {
-    struct sr_scan *scan = NULL;
-    int status = sr_scan_open(change->view, interval, revision, NULL, &scan, err);
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_TRY(sr_scan_open(change->view, interval, revision, NULL, &scan, err));
     *ret = false;
-    if (status == SR_OK) {
-        sr_scan_include_deleted(scan);
-    }
+    sr_scan_include_deleted(scan);
+    int status = SR_OK;
     while (status == SR_OK && !*ret) {
         struct sr_bytes key;
         struct sr_version version;
@@ -70,7 +69,6 @@ static int has_legacy(const struct sr_change *change, const struct sr_interval *
                (version.tombstone ? version.mod_revision > change->compact_revision
                                   : !version.encrypted);
     }
-    sr_scan_close(scan);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
@@ -571,16 +569,15 @@ static enum sr_api_error configure(struct erasure_builder *builder,
 static int classify_patterns(struct erasure_builder *builder, const struct sr_change *change,
                              size_t first, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (size_t i = first; status == SR_OK && i < builder->state.n_patterns; i++) {
+    for (size_t i = first; i < builder->state.n_patterns; i++) {
         bool is_late = false;
-        status = pattern_is_late(change, builder->patterns[i]->text, &is_late, err);
+        SR_TRY(pattern_is_late(change, builder->patterns[i]->text, &is_late, err));
         builder->patterns[i]->is_late = is_late;
         if (is_late) { /* the log has legacy values, even after the history is compacted */
             builder->state.key_index = builder->store->apply.applied_index + 1;
         }
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Progress ---- */

@@ -232,35 +232,38 @@ int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys,
     return SR_OK;
 }
 
+static void batch_free(struct batch *batch)
+{
+    sr_buf_close(&batch->keys);
+    sr_free(batch);
+}
+SR_DEFINE_AUTO_PTR(batch_free, struct batch *);
+
 static int delete_interval(struct sr_change *change, const struct sr_interval *interval,
                            bool prev_kv, struct sr_reply *reply, struct sr_err *err)
 {
-    SR_AUTO_PTR(sr_free) struct batch *batch = sr_zalloc(sizeof(*batch));
-    int status = SR_OK;
+    SR_AUTO_PTR(batch_free) struct batch *batch = sr_zalloc(sizeof(*batch));
     do {
-        status = batch_collect(batch, change, interval, err);
-        for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
-            status = delete_one(change, batch_key(batch, i), &batch->items[i].version, prev_kv,
-                                reply, err);
+        SR_TRY(batch_collect(batch, change, interval, err));
+        for (size_t i = 0; i < batch->count; i++) {
+            SR_TRY(delete_one(change, batch_key(batch, i), &batch->items[i].version, prev_kv, reply,
+                              err));
         }
-    } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
-    sr_buf_close(&batch->keys);
-    return status;
+    } while (batch->count == DELETE_BATCH_KEYS);
+    return SR_OK;
 }
 
 int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
                    sr_change_visitor *visit, struct sr_err *err)
 {
-    SR_AUTO_PTR(sr_free) struct batch *batch = sr_zalloc(sizeof(*batch));
-    int status = SR_OK;
+    SR_AUTO_PTR(batch_free) struct batch *batch = sr_zalloc(sizeof(*batch));
     do {
-        status = batch_collect(batch, change, interval, err);
-        for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
-            status = visit(change, batch_key(batch, i), err);
+        SR_TRY(batch_collect(batch, change, interval, err));
+        for (size_t i = 0; i < batch->count; i++) {
+            SR_TRY(visit(change, batch_key(batch, i), err));
         }
-    } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
-    sr_buf_close(&batch->keys);
-    return status;
+    } while (batch->count == DELETE_BATCH_KEYS);
+    return SR_OK;
 }
 
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,

@@ -91,8 +91,7 @@ static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
 {
     struct sr_cost *cost = run->change->cost;
     struct sr_txn_branch branch = sr_txn_branch_of(txn, sr_txn_path_next(&run->path));
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && cost->work.left > 0 && i < branch.count; i++) {
+    for (size_t i = 0; cost->work.left > 0 && i < branch.count; i++) {
         const Etcdserverpb__RequestOp *op = branch.ops[i];
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
             SR_TRY(charge_all(run, op->request_txn, sizes, err));
@@ -101,7 +100,7 @@ static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
         } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
             const Etcdserverpb__PutRequest *put = op->request_put;
             size_t size = sr_plain_sizes_next(sizes, put);
-            status = sr_cost_put(cost, put, err);
+            SR_TRY(sr_cost_put(cost, put, err));
             sr_cost_note_put(cost, sr_bytes_from(put->key), size > 0 ? size : put->value.len);
         } else {
             const Etcdserverpb__DeleteRangeRequest *request = op->request_delete_range;
@@ -110,7 +109,7 @@ static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
             SR_TRY(sr_cost_delete(cost, &keys, request->prev_kv, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 /* Begin a nested response. Its header will have a revision only. */
