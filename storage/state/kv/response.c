@@ -134,7 +134,8 @@ static int put_decoded(struct sr_buf *buf, uint8_t tag, struct sr_view *view, st
     }
     SR_TRY(status);
     version.value_size = (uint32_t)value.size;
-    return sr_response_known_value(buf, tag, view, key, &version, sr_buf_bytes(&value), err);
+    status = sr_response_known_value(buf, tag, view, key, &version, sr_buf_bytes(&value), err);
+    return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
 static int put_value(struct sr_buf *buf, struct sr_view *view, struct sr_bytes key,
