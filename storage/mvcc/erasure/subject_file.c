@@ -252,6 +252,24 @@ static int shred(int dir_fd, const char *name, struct sr_err *err)
                : sr_err_errno(err, SR_IO, errno, "remove %s", name);
 }
 
+/* Shreds each subject key file in @dir except @kept. An incomplete listing is an error, because
+ * success confirms an erasure. */
+static int shred_others(DIR *dir, const char *kept, struct sr_err *err)
+{
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(dir);
+        if (entry == NULL) {
+            return errno == 0 ? SR_OK
+                              : sr_err_errno(err, SR_IO, errno, "list the subject key files");
+        }
+        if (strncmp(entry->d_name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0 &&
+            strcmp(entry->d_name, kept) != 0) {
+            SR_TRY(shred(dirfd(dir), entry->d_name, err));
+        }
+    }
+}
+
 int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
 {
     struct sr_subject_file *file = &store->subject_file;
@@ -270,13 +288,7 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
         return sr_err_errno(err, SR_IO, errno, "list %s", store->dir);
     }
     (void)snprintf(kept, sizeof(kept), SR_FILE_SUBJECTS ".%" PRIu64, file->number);
-    int status = SR_OK;
-    for (const struct dirent *entry; status == SR_OK && (entry = readdir(dir)) != NULL;) {
-        if (strncmp(entry->d_name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0 &&
-            strcmp(entry->d_name, kept) != 0) {
-            status = shred(dirfd(dir), entry->d_name, err);
-        }
-    }
+    int status = shred_others(dir, kept, err);
     closedir(dir);
     file->old_files_removed = status == SR_OK;
     if (file->old_files_removed) {
