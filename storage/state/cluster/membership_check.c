@@ -16,7 +16,9 @@
 static bool has_valid_member(const Strongroom__Membership *membership, size_t i)
 {
     const Strongroom__MemberInfo *member = membership->members[i];
-    if (!sr_is_member(member, true) || (i > 0 && membership->members[i - 1]->id >= member->id)) {
+    bool may_be_vacant = member->feature_level == 0; /* it has not published itself */
+    if (!sr_is_member(member, may_be_vacant) ||
+        (i > 0 && membership->members[i - 1]->id >= member->id)) {
         return false;
     }
     for (size_t k = 0; k < i; k++) {
