@@ -127,10 +127,27 @@ def test_an_interruption_at_any_point_stops_the_renewal(client, kind):
             assert client.lease_left(calls[0].result()[kind == "lock"]) == 0, point
 
 
+# GCC 12's AddressSanitizer does not lock its allocator for a fork. The child hangs if a thread was allocating.
+FORK_WHEN_IDLE = """
+import os, pathlib, time
+
+def wait_for_idle_threads():
+    others = [task for task in pathlib.Path("/proc/self/task").iterdir() if task.name != str(os.getpid())]
+    idle_checks = 0
+    while idle_checks < 10:
+        time.sleep(0.01)
+        is_idle = all("(sleeping)" in (task / "status").read_text() for task in others if task.exists())
+        idle_checks = idle_checks + 1 if is_idle else 0
+
+if "libasan" in pathlib.Path("/proc/self/maps").read_text():
+    os.register_at_fork(before=wait_for_idle_threads)
+"""
+
+
 def test_the_child_of_a_fork_has_the_settings_of_its_parent(client):
     if "libtsan" in pathlib.Path("/proc/self/maps").read_text():
         pytest.skip("ThreadSanitizer allows no thread after a fork")
-    subprocess.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", """if True:
+    subprocess.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", FORK_WHEN_IDLE + """if True:
         import os, strongroom
         if "STRONGROOM_CACERT" in os.environ:
             directory, os.environ["STRONGROOM_CACERT"] = os.path.split(os.environ["STRONGROOM_CACERT"])
@@ -255,7 +272,7 @@ def test_asyncio_and_cancellation(client):
     asyncio.run(asyncio.wait_for(main(), 120))
 
 
-LIFETIMES = """
+LIFETIMES = FORK_WHEN_IDLE + """
 import asyncio, contextlib, os, pathlib, sys, time, strongroom
 
 def descriptors():
