@@ -99,8 +99,13 @@ class Administrator:
         for task in self.tasks:
             while not self.succeeded[task.__name__] or (task == self.erase and self.to_erase):
                 self.succeeded[task.__name__] += wait_for(task, f"{task.__name__} to succeed", SETTLE_TIMEOUT_S)
-        wait_for(lambda: self.run("key", "wait", "--wait-timeout", "10"), "the old keys to be destroyed",
-                 SETTLE_TIMEOUT_S)
+        try:
+            wait_for(lambda: self.run("key", "wait", "--wait-timeout", "10"), "the old keys to be destroyed",
+                     SETTLE_TIMEOUT_S)
+        finally:  # shows what blocks a rotation
+            for words in (("key", "list"), ("status",)):
+                result = self.cluster.strongroom(*words, check=False)
+                print(result.stdout, result.stderr)
         self.cluster.wait_ready()
         for node in self.cluster.nodes:  # an erasure is complete only when every member has applied it
             assert [key for key, *_ in records(node) if key.decode().startswith(tuple(self.erased))] == []
