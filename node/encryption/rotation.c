@@ -16,8 +16,11 @@
 /* The pause after a failure doubles up to this. */
 #define PAUSE_MS_MAX (60 * MINUTE_MS)
 
-/* Survives the in-process restart, which would otherwise repeat endlessly. */
+/* These survive the in-process restart, which would otherwise repeat endlessly. The cause of a
+ * failure may be brief, such as a full disk, so the first pause is short. It grows quickly, because
+ * each attempt is a restart. */
 static struct sr_err install_failure;
+static uint64_t install_pause_ms;
 
 int sr_rotation_check_membership(const struct sr_rotation *rotation, struct sr_err *err)
 {
@@ -155,7 +158,7 @@ static void *rotation_main(void *arg)
     struct task tasks[] = {
         [SR_MASTER_KEY] = {.run = sr_master_key_maintain, .interval_ms = SECOND_MS},
         [SR_DATA_KEY] = {.run = maintain_data_key,
-                         .pause_ms = PAUSE_MS_MAX,
+                         .pause_ms = install_pause_ms,
                          .done_ms = rotation->started_ms},
         [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
@@ -237,10 +240,13 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
     if (is_healthy && rotation->is_reencrypted) {
         if (sr_reencrypt_install(&rotation->reencrypt, &err) == SR_OK) {
             sr_log(SR_LOG_INFO, "encryption", "re-encrypted state installed", "");
+            install_pause_ms = 0;
         } else {
             sr_log(SR_LOG_ERROR, "encryption", "failed to install the re-encrypted state",
                    "reason=\"%s\"", err.text);
             install_failure = err;
+            uint64_t longer_ms = 4 * install_pause_ms + 10 * SECOND_MS;
+            install_pause_ms = longer_ms < PAUSE_MS_MAX ? longer_ms : PAUSE_MS_MAX;
         }
     }
     sr_store_close(rotation->reencrypt.copy);

@@ -237,6 +237,19 @@ def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node, s
     assert_intact(one_node, records)
 
 
+def test_a_failed_installation_is_retried_soon(one_node):
+    node = one_node.nodes[0]
+    start(one_node)
+    one_node.put("k", "v")
+    obstacle = node.data_dir / "incoming" / "state" / "obstacle"  # fails the last step, as a full disk can
+    obstacle.mkdir(parents=True)
+    one_node.strongroom("key", "rotate", "data")
+    wait_for(lambda: "failed to install the re-encrypted state" in node.log(), "the installation to fail")
+    obstacle.rmdir()
+    one_node.strongroom("key", "wait", "--wait-timeout", "45")
+    assert list(search.data_keys(node)) == [2]
+
+
 @soak_only
 def test_a_seal_wipes_both_keys_and_the_rotation_resumes(one_node):
     node = one_node.nodes[0]
