@@ -224,13 +224,14 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_
         return sr_lmdb_failed(status, "write index", err);
     }
     status = put_batch(store, cursor, after, batch_entries(store, after->flushing, memtable), err);
+    mdb_cursor_close(cursor);
+    SR_TRY(status);
     if (after->next == NULL) {
         /* A version that the walk has missed would vanish from the index. */
         sr_check(after->flushed == entries_of(after->flushing));
         after->indexed = after->flushing->state.revision;
     }
-    mdb_cursor_close(cursor);
-    return status;
+    return SR_OK;
 }
 
 struct sr_memtable *sr_index_buffer_rotate(struct sr_store *store,
