@@ -80,7 +80,11 @@ static void deepest_nesting_fits_a_small_stack(void **state)
     pthread_t thread;
     void *failed = NULL;
     assert_int_equal(pthread_attr_init(&attr), 0);
-    assert_int_equal(pthread_attr_setstacksize(&attr, 512 * 1024), 0);
+    size_t stack_bytes = 512 * 1024;
+#ifdef __SANITIZE_THREAD__
+    stack_bytes += 1024 * 1024; /* its thread-local storage is taken from the stack */
+#endif
+    assert_int_equal(pthread_attr_setstacksize(&attr, stack_bytes), 0);
     assert_int_equal(pthread_create(&thread, &attr, unpack_nested, &packed), 0);
     assert_int_equal(pthread_join(thread, &failed), 0);
     assert_null(failed);
