@@ -41,23 +41,22 @@ int sr_err_prefix(struct sr_err *err, const char *format, ...)
 /* Evaluates @call, and returns its status from the enclosing function unless it is SR_OK. Whatever
  * the function must release at that point needs automatic cleanup (base/cleanup.h). A compound
  * literal in @call does not outlive the call. */
+/* NOLINTBEGIN(readability-braces-around-statements): braces would count as nesting in callers */
 #define SR_TRY(call)                                                                               \
     ({                                                                                             \
         int sr_tried = (call);                                                                     \
-        if (sr_tried != SR_OK) {                                                                   \
+        if (sr_tried != SR_OK)                                                                     \
             return sr_tried;                                                                       \
-        }                                                                                          \
     })
 
 /* Like SR_TRY, but first adds context to a failure, as sr_err_prefix(@err, ...) does. */
 #define SR_TRY_PREFIX(call, err, ...)                                                              \
     ({                                                                                             \
         int sr_tried = (call);                                                                     \
-        if (sr_tried != SR_OK) {                                                                   \
-            (void)sr_err_prefix(err, __VA_ARGS__);                                                 \
-            return sr_tried;                                                                       \
-        }                                                                                          \
+        if (sr_tried != SR_OK)                                                                     \
+            return ((void)sr_err_prefix(err, __VA_ARGS__), sr_tried);                              \
     })
+/* NOLINTEND(readability-braces-around-statements) */
 
 /* Shows the analyzer, which sees one file at a time, that these functions never return SR_OK. */
 #ifdef __clang_analyzer__

@@ -102,7 +102,7 @@ int sr_listen(const char *address_text, int *ret_fd, struct sr_err *err)
         return sr_err_errno(err, SR_NETWORK, errno, "listen on %.255s", address_text);
     }
     *ret_fd = fd;
-    fd = -1;
+    fd = -1; /* NOLINT(clang-analyzer-deadcode.DeadStores): its cleanup reads it */
     return SR_OK;
 }
 

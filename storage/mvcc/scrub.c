@@ -124,24 +124,24 @@ static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *er
     SR_AUTO(sr_event_reader_close)
     struct sr_event_reader reader = {.decryptor = &batch->decryptor, .cursor = cursor};
     struct sr_event event;
-    int status = SR_OK;
-    for (size_t at = 0; status == SR_OK && at < batch->events.size; at += SR_LOG_EVENT_BYTES) {
+    for (size_t at = 0; at < batch->events.size; at += SR_LOG_EVENT_BYTES) {
         int64_t revision = (int64_t)sr_get_u64(batch->events.data + at);
         uint32_t sub = sr_get_u32(batch->events.data + at + 8);
-        status = sr_event_read(&reader, revision, sub, &event, err);
-        if (status == SR_OK && event.version.mod_revision == revision && event.version.sub == sub) {
-            batch->after.balance -= digest_of(batch, &event.version, batch->after.indexed) +
-                                    digest_of(batch, &event.version, batch->after.revision);
-            *ret_last = revision;
-            if (revision <= batch->indexed) {
-                SR_TRY(sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err));
-            }
-        } else if (status == SR_OK || status == SR_NOT_FOUND) {
+        int status = sr_event_read(&reader, revision, sub, &event, err);
+        if (status == SR_NOT_FOUND || (status == SR_OK && (event.version.mod_revision != revision ||
+                                                           event.version.sub != sub))) {
             return sr_err_set(err, SR_CORRUPT, "log: revision %lld is out of order",
                               (long long)revision);
         }
+        SR_TRY(status);
+        batch->after.balance -= digest_of(batch, &event.version, batch->after.indexed) +
+                                digest_of(batch, &event.version, batch->after.revision);
+        *ret_last = revision;
+        if (revision <= batch->indexed) {
+            SR_TRY(sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err));
+        }
     }
-    return status;
+    return SR_OK;
 }
 
 static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)

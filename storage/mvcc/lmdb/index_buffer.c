@@ -200,9 +200,10 @@ static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index
             links += entry->key_size / (SR_SHORT_NAME_BYTES_MAX + 1);
             after->next = entry->older != NULL ? entry->older : sr_memtable_next(&later, INT64_MAX);
             sr_memtable_prefetch(after->next);
-            if (count % 5 % 2 == round) {
-                SR_TRY(put_header(store, cursor, &scratch, entry, err));
+            if (count % 5 % 2 != round) {
+                continue;
             }
+            SR_TRY(put_header(store, cursor, &scratch, entry, err));
         }
     }
     after->flushed += count;

@@ -524,10 +524,11 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                         .current = old->version > 0 ? sr_policy_current(store) : &defaults,
                         .next = *old,
                         .err = err};
-    for (size_t i = 0; i < step.next.n_pending; i++) {
-        step.pending[i] = old->pending[i];
-    }
     step.next.pending = step.pending;
+    step.next.n_pending = 0;
+    for (size_t i = 0; i < old->n_pending; i++) {
+        step.pending[step.next.n_pending++] = old->pending[i];
+    }
     SR_TRY(dispatch(&step));
     if (step.error == SR_API_NONE) {
         respond(&step, reply);
