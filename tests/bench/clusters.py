@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the clusters that are compared, on this machine.
 
-Both systems get their certificates from `strongroom cluster init`, require client certificates, use TLS between nodes,
+All systems get their certificates from `strongroom cluster init`, require client certificates, use TLS between nodes,
 and keep their data in the same file system. Node i uses the ten ports from port + 10 * i. Nodes 1 to 3 form the
 cluster, node 4 is a new member, and node 5 is restored from a backup.
 """
@@ -37,10 +37,10 @@ def require(condition, what):
         raise Failure(what)
 
 
-def run(*command, **options):
+def run(*command, codes=(0,), **options):
     done = subprocess.run([str(word) for word in command], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           check=False, **options)
-    require(done.returncode == 0, f"{' '.join(done.args[:3])}: {(done.stderr or done.stdout).strip()[-600:]}")
+    require(done.returncode in codes, f"{' '.join(done.args[:3])}: {(done.stderr or done.stdout).strip()[-600:]}")
     return done.stdout
 
 
@@ -83,7 +83,7 @@ class Load:
     """A running load generator. Each keyword is one of its options."""
 
     def __init__(self, cluster, op, nodes=None, user="root", **options):
-        words = [LOAD, "--endpoints", ",".join(map(cluster.address, nodes or VOTERS)), *cluster.credentials_of(user),
+        words = [LOAD, "--endpoints", ",".join(map(cluster.address, nodes or cluster.voters)), *cluster.credentials_of(user),
                  "--op", op, "--seed", time.monotonic_ns()]
         for name, value in options.items():
             words += [f"--{name.replace('_', '-')}", int(value)]
@@ -109,7 +109,9 @@ class Load:
 
 
 class Cluster:
-    """The part of a cluster that is the same for both systems."""
+    """The part of a cluster that is the same for all systems."""
+
+    voters, init_options = VOTERS, ()
 
     def __init__(self, name, directory, port, build=BUILD, delays_us=None):
         self.name, self.dir, self.port, self.build = name, directory, port, build
@@ -133,13 +135,16 @@ class Cluster:
     def data(self, i):
         return self.dir / f"n{i}" / "data"
 
-    def start(self):
+    def create(self):
         nodes = [f"--node=n{i},z{i},127.0.0.{i}" for i in (*VOTERS, NEW, RESTORED)]
         # All connections come from 127.0.0.1, and etcd requires a peer's address in its certificate.
         run(self.tool, "cluster", "init", "--name=bench", f"--out={self.dir}", *nodes, "--service=127.0.0.1",
-            f"--backup=file://{self.dir}/backups")
+            f"--backup=file://{self.dir}/backups", *self.init_options)
         (self.dir / "backups").mkdir()
-        for i in VOTERS:
+
+    def start(self):
+        self.create()
+        for i in self.voters:
             self.start_node(i)
         self.wait_until_serving()
 
@@ -158,9 +163,12 @@ class Cluster:
         process.kill()
         process.wait()
 
-    def close(self):
+    def stop(self):
         for i in list(self.processes):
             self.kill_node(i)
+
+    def close(self):
+        self.stop()
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def signal(self, number):
@@ -172,7 +180,7 @@ class Cluster:
 
     def resume(self):
         self.signal(signal.SIGCONT)
-        for i in set(VOTERS) - set(self.processes):  # a failed row can leave a node down
+        for i in set(self.voters) - set(self.processes):  # a failed row can leave a node down
             self.start_node(i)
         self.wait_until_serving()
 
@@ -194,16 +202,16 @@ class Cluster:
                     raise Failure(f"n{i} exited: {(self.dir / f'n{i}' / 'log').read_text()[-600:]}")
             time.sleep(interval_s)
 
-    def wait_until_serving(self, nodes=VOTERS):
+    def wait_until_serving(self, nodes=None):
         """Waits until a linearizable read succeeds on each node."""
-        for i in nodes:
+        for i in nodes or self.voters:
             self.retry(lambda node=i: self.load("count", [node], first_key=10 ** 12, stride=0, calls=1))
 
     def leader_first(self):
         def attempt():
-            leaders = [i for i in VOTERS if self.load("status", [i], calls=1)["is_leader"]]
+            leaders = [i for i in self.voters if self.load("status", [i], calls=1)["is_leader"]]
             require(len(leaders) == 1, "there is no leader")
-            return sorted(VOTERS, key=lambda i: i not in leaders)
+            return sorted(self.voters, key=lambda i: i not in leaders)
         return self.retry(attempt)
 
     def cpu_s(self):
@@ -284,11 +292,13 @@ class Strongroom(Cluster):
     """The configuration of `strongroom cluster init`, with other paths and ports, and with @settings.
 
     @backups is None for no target, "on request" for one that is otherwise idle, or "scheduled" for the defaults.
+    With @subjects, each person/*/ is a subject without a grace period, and its reads are audited.
     """
 
-    def __init__(self, *arguments, backups=None, settings=(), **options):
+    def __init__(self, *arguments, backups=None, settings=(), subjects=False, voters=VOTERS, **options):
         super().__init__(*arguments, **options)
-        self.backups = backups
+        self.backups, self.voters = backups, voters
+        self.init_options = ("--subjects=person/*/", "--audit-reads=person/") if subjects else ()
         self.settings = {"cluster.bootstrap_delay": 0, **dict(settings)}
 
     def version(self):
@@ -297,26 +307,29 @@ class Strongroom(Cluster):
     def database(self, i):
         return self.data(i) / "state" / "data.mdb"
 
-    def write_policy(self, etc, has_backups):
-        text = (self.operator / "policy.yaml").read_text()
-        if not has_backups:
-            text = re.sub(r"(?m)^backup:\n( .*\n)*", "", text)
-        elif self.backups == "on request":
+    def edit_policy(self, text, i):
+        text = text.replace("\nerasure:\n", "\nerasure:\n  grace_period: 0\n")
+        if self.backups is None or i == RESTORED:
+            return re.sub(r"(?m)^backup:\n( .*\n)*", "", text)
+        if self.backups == "on request":
             text += "  incremental_interval: 24h\n  full_interval: 7d\n  restore_test: {enabled: false}\n"
-        (etc / "policy.yaml").unlink()  # it is a link to the operator's
-        (etc / "policy.yaml").write_text(text)
+        return text
 
     def configure(self, i):
         etc = self.dir / f"n{i}"
         text = (etc / "strongroom.yaml").read_text()
-        for j in {*VOTERS, NEW, RESTORED} - set(VOTERS if i in VOTERS else [i]):
+        for j in {*VOTERS, NEW, RESTORED} - set(self.voters if i in VOTERS else [i]):
             text = re.sub(rf'    - name: "n{j}"\n(      .*\n)*', "", text)
         text = text.replace("0.0.0.0:2380", self.peer_listen_address(i))
         text = text.replace("127.0.0.1:2382", "0.0.0.0:2382").replace("0.0.0.0", f"127.0.0.{i}")
         text = re.sub(r"127\.0\.0\.(\d):(23\d\d)\b", lambda m: self.address(int(m[1]), int(m[2]) - 2379), text)
         text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib/strongroom", str(self.data(i)))
         settings = dict(self.settings)
-        self.write_policy(etc, has_backups=self.backups is not None and i != RESTORED)
+        if (etc / "policy.yaml").exists():
+            (etc / "policy.yaml").unlink()  # it is a link to the operator's
+            (etc / "policy.yaml").write_text(self.edit_policy((self.operator / "policy.yaml").read_text(), i))
+        else:  # an older build has these settings in each node's file
+            text = self.edit_policy(text, i)
         if i == NEW:
             settings["cluster.join"] = f"{{peers: ['{self.address(1, PEER)}'], token_file: '{etc}/token'}}"
         for key, value in settings.items():
@@ -334,9 +347,14 @@ class Strongroom(Cluster):
         if self.backups:  # a new cluster starts with a full backup
             self.retry(lambda: require(json.loads(self.call("backup", "list", "--json")), "there is no backup"), 0.2)
 
-    def call(self, *words):
-        return run(self.tool, *words, "--endpoints", ",".join(map(self.address, VOTERS)), *self.credentials,
-                   env={**os.environ, "STRONGROOM_PROFILE": ""})
+    def call(self, *words, **options):
+        environment = {"STRONGROOM_PROFILE": "", "STRONGROOM_ENDPOINTS": ",".join(map(self.address, self.voters))}
+        for option, path in zip(self.credentials[::2], self.credentials[1::2]):
+            environment[f"STRONGROOM_{option[2:].upper()}"] = str(path)
+        return run(self.tool, *words, env={**os.environ, **environment}, **options)
+
+    def audit_entries(self):
+        return json.loads(self.call("audit", "status", "--json"))["log"]["last"]
 
     def compaction_lag(self):
         lags = []

@@ -175,9 +175,12 @@ void load_on_done(struct load_client *client)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t took_ns = now_ns - client->started_ns;
-    run.open--;
     if (client->grpc_status == 0) {
         load_check_complete(client);
+        if (load_next_step(client)) {
+            load_submit(client);
+            return;
+        }
         histogram_add(&run.succeeded, took_ns);
         raise_to(&run.longest_gap_ns, run.last_success_ns == 0 ? 0 : now_ns - run.last_success_ns);
         run.last_success_ns = now_ns;
@@ -190,6 +193,7 @@ void load_on_done(struct load_client *client)
     }
     raise_to(&run.slowest_ns[(client->started_ns - run.begin_ns) / SECOND_NS % SECONDS_MAX],
              took_ns);
+    run.open--;
     start_next(client);
 }
 

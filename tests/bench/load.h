@@ -21,7 +21,11 @@
 enum load_op {
     LOAD_PUT,
     LOAD_FILL,
+    LOAD_UPDATE,
+    LOAD_MIX,
     LOAD_GET,
+    LOAD_SWEEP,
+    LOAD_LIST,
     LOAD_RANGE,
     LOAD_COUNT,
     LOAD_PAGES,
@@ -45,6 +49,8 @@ struct load_options {
     uint64_t keys;
     uint64_t first_key;
     uint64_t stride;
+    uint64_t per_subject;
+    uint64_t end_users;
     uint64_t value_bytes;
     uint64_t per_call;
     uint64_t events;
@@ -66,6 +72,9 @@ _Noreturn void load_die(const char *what, const char *detail);
 /* ---- Records ---- */
 
 uint64_t load_random(void);
+/* Writes the UUID that @number stands for, without a NUL. scale.py does the same. */
+#define LOAD_UUID_BYTES 36
+void load_uuid(uint8_t out[LOAD_UUID_BYTES], uint64_t number);
 /* Fills @out with a new JSON record of exactly @size bytes, at least LOAD_RECORD_BYTES_MIN. */
 #define LOAD_RECORD_BYTES_MIN 128
 void load_record(uint8_t *out, size_t size);
@@ -79,6 +88,7 @@ struct load_client {
     struct load_client *next_idle; /* with --rate: the list of idle clients */
     uint64_t started_ns;
 
+    enum load_op op; /* of this call: a mix and an update consist of others */
     const char *path;
     struct sr_buf request; /* with the five-byte gRPC prefix */
     size_t sent;           /* of request */
@@ -87,9 +97,10 @@ struct load_client {
 
     struct sr_buf response; /* the incomplete next message, with its prefix */
     uint64_t messages;
-    uint64_t items;  /* keys or events so far */
-    uint64_t count;  /* RangeResponse.count */
-    int grpc_status; /* -1: not received */
+    uint64_t items;        /* keys or events so far */
+    uint64_t count;        /* RangeResponse.count */
+    uint64_t mod_revision; /* of the last record */
+    int grpc_status;       /* -1: not received */
     char grpc_message[120];
 };
 
@@ -104,6 +115,8 @@ extern struct load_seen load_seen;
 
 /* Builds @client's next request. Returns false if the operation has no more. */
 bool load_next_request(struct load_client *client);
+/* Builds the write of an update after its read. Returns false after any other call. */
+bool load_next_step(struct load_client *client);
 /* Checks the next bytes of @client's response. Returns true when a watcher has all its events. */
 bool load_receive(struct load_client *client, struct sr_bytes bytes);
 /* Checks that the response of a successful call was complete. */

@@ -127,6 +127,8 @@ static nghttp2_session *make_session(struct load_connection *connection)
 void load_submit(struct load_client *client)
 {
     struct load_connection *connection = client->connection;
+    uint8_t end_user[LOAD_UUID_BYTES];
+    uint8_t request_id[LOAD_UUID_BYTES];
     const nghttp2_nv headers[] = {
         HEADER(":method", "POST", 4),
         HEADER(":scheme", "https", 5),
@@ -134,13 +136,21 @@ void load_submit(struct load_client *client)
         HEADER(":authority", connection->authority, strlen(connection->authority)),
         HEADER("content-type", "application/grpc", 16),
         HEADER("te", "trailers", 8),
+        HEADER("on-behalf-of", end_user, sizeof(end_user)),
+        HEADER("purpose", "direct-care", 11),
+        HEADER("strongroom-request-id", request_id, sizeof(request_id)),
     };
+    size_t count = sizeof(headers) / sizeof(headers[0]) - 3;
+    if (load_options.end_users > 0) {
+        load_uuid(end_user, client->key % load_options.end_users);
+        load_uuid(request_id, load_random());
+        count += client->op < LOAD_GET ? 3 : 2;
+    }
     nghttp2_data_provider body = {.source.ptr = client, .read_callback = read_body};
     client->sent = 0;
     client->grpc_status = -1;
     client->grpc_message[0] = '\0';
-    int32_t id = nghttp2_submit_request(connection->session, NULL, headers,
-                                        sizeof(headers) / sizeof(headers[0]), &body, client);
+    int32_t id = nghttp2_submit_request(connection->session, NULL, headers, count, &body, client);
     if (id < 0) {
         load_die("submit", nghttp2_strerror(id));
     }

@@ -8,8 +8,10 @@
 
 #include "tests/bench/load.h"
 
-#define KEY_PREFIX "/bench/key-"
-#define KEY_BYTES  24
+#define PLAIN_KEY   "/bench/key-0000000000000"
+#define SUBJECT_KEY "person/00000000-0000-0000-0000-000000000000/observation/0000"
+/* A prime, so that a sweep visits every key. */
+#define SWEEP_STEP UINT64_C(2654435761)
 
 struct load_seen load_seen;
 
@@ -17,10 +19,20 @@ static uint64_t cursor;        /* the next key or lease of an operation that vis
 static uint64_t page_revision; /* of the first page */
 static uint64_t watchers;      /* that were created */
 
-static void name_key(uint8_t name[KEY_BYTES], uint64_t number)
+static size_t key_bytes(void)
 {
-    memcpy(name, KEY_PREFIX, sizeof(KEY_PREFIX));
-    for (size_t i = KEY_BYTES; i >= sizeof(KEY_PREFIX); i--, number /= 10) {
+    return load_options.per_subject > 0 ? sizeof(SUBJECT_KEY) - 1 : sizeof(PLAIN_KEY) - 1;
+}
+
+/* Writes key_bytes() bytes. */
+static void name_key(uint8_t *name, uint64_t number)
+{
+    memcpy(name, load_options.per_subject > 0 ? SUBJECT_KEY : PLAIN_KEY, key_bytes());
+    if (load_options.per_subject > 0) {
+        load_uuid(name + strlen("person/"), number / load_options.per_subject);
+        number %= load_options.per_subject;
+    }
+    for (size_t i = key_bytes(); number > 0; i--, number /= 10) {
         name[i - 1] = (uint8_t)('0' + number % 10);
     }
 }
@@ -62,7 +74,7 @@ static void put_message(struct sr_buf *out, unsigned field, struct sr_buf *inner
 
 static void put_key(struct sr_buf *out, unsigned field, uint64_t number)
 {
-    name_key(put_bytes(out, field, KEY_BYTES), number);
+    name_key(put_bytes(out, field, key_bytes()), number);
 }
 
 static void put_record(struct sr_buf *out, uint64_t number)
@@ -71,15 +83,43 @@ static void put_record(struct sr_buf *out, uint64_t number)
     load_record(put_bytes(out, 2, load_options.value_bytes), load_options.value_bytes);
 }
 
-static void put_transaction(struct sr_buf *out)
+static void put_success(struct sr_buf *out, uint64_t number)
 {
     static struct sr_buf put;
     static struct sr_buf operation;
+    put_record(&put, number);
+    put_message(&operation, 2, &put); /* request_put */
+    put_message(out, 2, &operation);  /* success */
+}
+
+static void put_transaction(struct sr_buf *out)
+{
     for (uint64_t i = 0; i < load_options.per_call && cursor < load_options.keys; i++) {
-        put_record(&put, key_number(cursor++));
-        put_message(&operation, 2, &put); /* request_put */
-        put_message(out, 2, &operation);  /* success */
+        put_success(out, key_number(cursor++));
     }
+}
+
+static void put_update(struct load_client *client)
+{
+    static struct sr_buf compare;
+    put_number(&compare, 2, 2); /* target: MOD */
+    put_key(&compare, 3, client->key);
+    put_number(&compare, 6, client->mod_revision);
+    put_message(&client->request, 1, &compare);
+    put_success(&client->request, client->key);
+}
+
+/* Requests the prefix of a random subject. */
+static void put_list(struct load_client *client)
+{
+    uint8_t name[sizeof(SUBJECT_KEY)] = {0};
+    size_t size = strlen("person//") + LOAD_UUID_BYTES;
+    client->key = key_number(load_random() % load_options.keys);
+    client->key -= client->key % load_options.per_subject;
+    name_key(name, client->key);
+    memcpy(put_bytes(&client->request, 1, size), name, size);
+    name[size - 1]++;
+    memcpy(put_bytes(&client->request, 2, size), name, size);
 }
 
 static void put_range(struct load_client *client)
@@ -109,9 +149,10 @@ static void put_watcher(struct load_client *client)
 static const char *put_request(struct load_client *client, struct sr_buf *out)
 {
     bool is_over = cursor >= load_options.keys;
-    switch (load_options.op) {
+    switch (client->op) {
     case LOAD_PUT:
-        put_record(out, key_number(load_random() % load_options.keys));
+        client->key = key_number(load_random() % load_options.keys);
+        put_record(out, client->key);
         return "/etcdserverpb.KV/Put";
     case LOAD_FILL:
         put_transaction(out);
@@ -119,6 +160,16 @@ static const char *put_request(struct load_client *client, struct sr_buf *out)
     case LOAD_GET:
         client->key = key_number(load_random() % load_options.keys);
         put_key(out, 1, client->key);
+        return "/etcdserverpb.KV/Range";
+    case LOAD_UPDATE:
+        put_update(client);
+        return "/etcdserverpb.KV/Txn";
+    case LOAD_SWEEP:
+        client->key = key_number(cursor++ * SWEEP_STEP % load_options.keys);
+        put_key(out, 1, client->key);
+        return "/etcdserverpb.KV/Range";
+    case LOAD_LIST:
+        put_list(client);
         return "/etcdserverpb.KV/Range";
     case LOAD_RANGE:
     case LOAD_COUNT:
@@ -147,11 +198,9 @@ static const char *put_request(struct load_client *client, struct sr_buf *out)
     }
 }
 
-bool load_next_request(struct load_client *client)
+static bool build_request(struct load_client *client, enum load_op op)
 {
-    if (client->stays_open) {
-        return false;
-    }
+    client->op = op;
     sr_buf_clear(&client->request);
     sr_buf_append(&client->request, "\0\0\0\0\0", 5);
     client->path = put_request(client, &client->request);
@@ -159,6 +208,21 @@ bool load_next_request(struct load_client *client)
     sr_buf_clear(&client->response);
     client->messages = client->items = client->count = 0;
     return client->path != NULL;
+}
+
+bool load_next_request(struct load_client *client)
+{
+    enum load_op op = load_options.op;
+    if (op == LOAD_MIX || op == LOAD_UPDATE) {
+        op = op == LOAD_MIX && load_random() % 10 == 0 ? LOAD_PUT : LOAD_GET;
+    }
+    return !client->stays_open && build_request(client, op);
+}
+
+bool load_next_step(struct load_client *client)
+{
+    return load_options.op == LOAD_UPDATE && client->op == LOAD_GET &&
+           build_request(client, LOAD_UPDATE);
 }
 
 /* ---- Responses ---- */
@@ -202,14 +266,14 @@ static struct field find_field(struct sr_reader message, unsigned number)
 /* Checks that a KeyValue has a key from @first to @last, and a whole record. */
 static void check_record(struct sr_reader record, uint64_t first, uint64_t last)
 {
-    uint8_t low[KEY_BYTES];
-    uint8_t high[KEY_BYTES];
+    uint8_t low[sizeof(SUBJECT_KEY)];
+    uint8_t high[sizeof(SUBJECT_KEY)];
     name_key(low, first);
     name_key(high, last);
     struct field field = find_field(record, 1);
     struct sr_bytes key = sr_read_bytes(&field.content, field.value);
-    expect(key.size == KEY_BYTES && memcmp(key.data, low, KEY_BYTES) >= 0 &&
-               memcmp(key.data, high, KEY_BYTES) <= 0,
+    expect(key.size == key_bytes() && memcmp(key.data, low, key.size) >= 0 &&
+               memcmp(key.data, high, key.size) <= 0,
            "an unexpected key");
     field = find_field(record, 5);
     struct sr_bytes value = sr_read_bytes(&field.content, field.value);
@@ -224,6 +288,7 @@ static void take_range(struct load_client *client, struct sr_reader message)
         if (field.number == 2) {
             uint64_t number = client->key + client->items++;
             check_record(field.content, number, number);
+            client->mod_revision = find_field(field.content, 3).value;
         } else if (field.number == 4) {
             client->count = field.value;
         }
@@ -247,7 +312,7 @@ static void take_events(struct load_client *client, struct sr_reader message)
 
 static void take_message(struct load_client *client, struct sr_reader message)
 {
-    enum load_op op = load_options.op;
+    enum load_op op = client->op;
     if (op == LOAD_STREAM) {
         message = find_field(message, 1).content;
     }
@@ -287,12 +352,14 @@ bool load_receive(struct load_client *client, struct sr_bytes bytes)
 
 void load_check_complete(const struct load_client *client)
 {
-    enum load_op op = load_options.op;
+    enum load_op op = client->op;
     expect(client->messages > 0 && client->response.size == 0, "an incomplete response");
     if (op == LOAD_WATCH) {
         expect(client->items == load_options.events, "too few events");
     } else if (op >= LOAD_GET && op <= LOAD_STREAM) {
-        uint64_t count = op == LOAD_GET ? 1 : key_number(load_options.keys) - client->key;
+        uint64_t count = op < LOAD_LIST    ? 1
+                         : op == LOAD_LIST ? load_options.per_subject
+                                           : key_number(load_options.keys) - client->key;
         uint64_t limit = load_options.per_call;
         uint64_t keys = limit > 0 && limit < count ? limit : count;
         expect(client->items == (op == LOAD_COUNT ? 0 : keys), "the number of keys");

@@ -20,6 +20,11 @@ static const struct {
     [LOAD_PUT] = {"put", "put random keys"},
     [LOAD_FILL] = {"fill", "put each key once, --per-call in a transaction"},
     [LOAD_GET] = {"get", "get random keys"},
+    [LOAD_UPDATE] = {"update",
+                     "get a random key, and put it if it is unchanged; counts as one call"},
+    [LOAD_MIX] = {"mix", "90 % get and 10 % put"},
+    [LOAD_SWEEP] = {"sweep", "get each key equally often, in a scattered order"},
+    [LOAD_LIST] = {"list", "get all keys of a random subject"},
     [LOAD_RANGE] = {"range", "get the range of all keys, with the limit --per-call"},
     [LOAD_COUNT] = {"count", "count all keys"},
     [LOAD_PAGES] = {"pages", "get all keys once, in pages of --per-call, at one revision"},
@@ -47,6 +52,9 @@ static const struct {
     {"--keys", NULL, &load_options.keys, "the number of keys"},
     {"--first-key", NULL, &load_options.first_key, "key i has the number first-key + i * stride"},
     {"--stride", NULL, &load_options.stride, "default: 1"},
+    {"--per-subject", NULL, &load_options.per_subject,
+     "put this many keys under each person/UUID/"},
+    {"--end-users", NULL, &load_options.end_users, "send one of this many, and request IDs"},
     {"--value-bytes", NULL, &load_options.value_bytes, "the size of each value, written or read"},
     {"--per-call", NULL, &load_options.per_call, "see the operations"},
     {"--events", NULL, &load_options.events, "a watcher ends after this many events"},
@@ -119,6 +127,7 @@ void load_parse(int argc, char **argv)
     }
     if (all->keys == 0 || all->connections == 0 || all->connections > LOAD_CONNECTIONS_MAX ||
         all->value_bytes < LOAD_RECORD_BYTES_MIN ||
+        (all->op == LOAD_LIST && all->per_subject == 0) ||
         (all->reconnect && (all->connections != all->clients || all->rate > 0))) {
         usage("a number is out of range");
     }

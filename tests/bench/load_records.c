@@ -56,6 +56,18 @@ uint64_t load_random(void)
     return mixed ^ mixed >> 31;
 }
 
+void load_uuid(uint8_t out[LOAD_UUID_BYTES], uint64_t number)
+{
+    uint64_t halves[] = {(number + 1) * UINT64_C(0x9e3779b97f4a7c15),
+                         (number + 1) * UINT64_C(0xbf58476d1ce4e5b9)};
+    for (unsigned i = 0; i < 32; i++) {
+        if (i >= 8 && i <= 20 && i % 4 == 0) {
+            *out++ = '-';
+        }
+        *out++ = (uint8_t) "0123456789abcdef"[halves[i / 16] >> (60 - i % 16 * 4) & 15];
+    }
+}
+
 static uint8_t *append(uint8_t *at, struct sr_bytes text)
 {
     memcpy(at, text.data, text.size);

@@ -10,10 +10,12 @@ import os
 import pathlib
 import re
 import statistics
+import sys
+import textwrap
 
-from rows import ROWS
+from rows import ROWS, SCALE_GROUPS
 
-OURS = "Strongroom"
+OURS, PEERS = "Strongroom", ("PostgreSQL", "etcd")
 # The chart has no background: these colors are legible on white and on black.
 INK, BETTER, WORSE = "#777f89", "#169c78", "#d9730d"
 
@@ -60,27 +62,39 @@ def cpu_cell(result, systems):
     return " / ".join(number(time / divisor) for time in times) + f" {unit}"
 
 
-def table(results, compared=("etcd", "before")):
+def table(results, compared=(*PEERS, "before")):
     others = [system for system in compared if any(system in each["passes"] for each in results.values())]
     systems = [*others, OURS]
-    head = ["work", *systems, *(f"advantage over {other}" for other in others), f"CPU time: {' / '.join(systems)}"]
+    timed = [system for system in systems
+             if any("cpu_us" in one for each in results.values() for one in each["passes"].get(system, []))]
+    head = ["work", *systems, *(f"advantage over {other}" for other in others), f"CPU time: {' / '.join(timed)}"]
     lines = [head + ["CPU advantage over before"] * ("before" in others)]
     lines.append(["---"] + ["--:"] * (len(lines[0]) - 1))
     for name in filter(results.get, ROWS):
         result = results[name]
         lines.append([f"{ROWS[name].title} (`{name}`)", *(figure_cell(name, result, system) for system in systems),
-                      *(ratio_cell(ratios(name, result, other)) for other in others), cpu_cell(result, systems)]
+                      *(ratio_cell(ratios(name, result, other)) for other in others), cpu_cell(result, timed)]
                      + [ratio_cell(ratios(name, result, "before", "cpu_us"))] * ("before" in others))
+    lines = lines if timed else [cells[:len(head) - 1] for cells in lines]
     runs = dict.fromkeys(result["about"] for result in results.values())
     about = [run for run in runs if not any(other.endswith(", " + run) for other in runs)]  # some rows have no etcd
     return "\n".join([*about, "", *("| " + " | ".join(cells) + " |" for cells in lines)])
 
 
+def advantages(results, peer):
+    """Returns the median advantage over @peer, by the name of the row."""
+    return {name: statistics.median(values) for name in filter(results.get, ROWS)
+            if (values := ratios(name, results[name], peer))}
+
+
 def chart(results):
-    """Draws each row's advantage over etcd as a bar from 1, on a logarithmic axis."""
-    bars = {name: ratios(name, results[name], "etcd") for name in filter(results.get, ROWS)}
-    bars = sorted(((statistics.median(values), ROWS[name].title) for name, values in bars.items() if values), reverse=True)
-    low, high = min(bars[-1][0], 1) / 1.8, max(bars[0][0], 2) * 1.8
+    """Draws each row's advantage over each peer as a bar from 1, on a logarithmic axis."""
+    bars = []
+    for peer in PEERS:
+        rows = sorted(((ratio, ROWS[name].title) for name, ratio in advantages(results, peer).items()), reverse=True)
+        bars += [(None, f"over {peer}"), *rows] if rows else []
+    values = [1, 2, *(ratio for ratio, _ in bars if ratio)]
+    low, high = min(values) / 1.8, max(values) * 1.8
     left, right, top, step = 330, 860, 56, 22
     bottom = top + step * len(bars)
 
@@ -92,12 +106,15 @@ def chart(results):
 
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="880" height="{bottom + 10}" viewBox="0 0 880 {bottom + 10}" '
              f'font-family="DejaVu Sans, sans-serif" font-size="13" fill="{INK}">',
-             text((left + right) / 2, 20, "Strongroom's advantage over etcd (logarithmic; below 1, etcd wins)", "middle")]
+             text((left + right) / 2, 20, "Strongroom's advantage (logarithmic; below 1, the other system wins)", "middle")]
     for mark in (0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30, 100, 300, 1000):
         if low <= mark <= high:
             parts += [f'<path d="M{x_of(mark):.1f} {top - 4}V{bottom}" stroke="{INK}" '
                       f'stroke-opacity="{1 if mark == 1 else 0.25}"/>', text(x_of(mark), top - 10, f"{mark:g}×", "middle")]
     for i, (ratio, title) in enumerate(bars):
+        if ratio is None:
+            parts.append(f'<g font-weight="bold">{text(left - 10, top + step * i + 15, title, "end")}</g>')
+            continue
         y, (begin, end) = top + step * i, sorted((x_of(1), x_of(ratio)))
         parts += [text(left - 10, y + 15, title, "end"),
                   f'<rect x="{begin:.1f}" y="{y + 3}" width="{end - begin:.1f}" height="15" '
@@ -106,8 +123,43 @@ def chart(results):
     return "\n".join([*parts, "</svg>\n"])
 
 
-def write(results, docs):
-    (docs / "benchmarks.svg").write_text(chart(results))
-    before, begin, rest = (docs / "benchmarks.md").read_text().partition("<!-- results -->\n")
-    (docs / "benchmarks.md").write_text(before + begin + table(results, ["etcd"]) + "\n"
-                                        + rest[rest.index("<!-- /results -->"):])
+def summary(results, peer):
+    """States the range of the advantage in the records workload, and names each row that @peer wins."""
+    found = advantages(results, peer)
+    many, one = ([ratio for name, ratio in found.items() if ROWS[name].arguments["clients"] == count] for count in (64, 1))
+    lost = "; ".join(f"{ROWS[name].title} ({1 / ratio:.2f} times)" for name, ratio in found.items() if ratio < 1)
+    return textwrap.fill(
+        f"- Strongroom serves {min(many):.1f} to {max(many):.1f} times the rate of {peer} with 64 clients, and "
+        f"{min(one):.1f} to {max(one):.1f} times with one. "
+        + (f"**{peer} is faster** for: {lost}." if lost else f"{peer} wins no row."), 140, subsequent_indent="  ",
+        break_on_hyphens=False)
+
+
+def replace(path, marker, text):
+    """Replaces the text between two markers, unless that would lose a row. Returns whether it did."""
+    before, old, after = re.split(f"<!-- /?{marker} -->\n", path.read_text())
+    if missing := [name for name in ROWS if f"(`{name}`)" in old and f"(`{name}`)" not in text]:
+        print(f"{path.name}: keeping the table '{marker}', because {len(missing)} of its rows have no result", file=sys.stderr)
+        return False
+    path.write_text(f"{before}<!-- {marker} -->\n{text}\n<!-- /{marker} -->\n{after}")
+    return True
+
+
+def write(results, root):
+    page = root / "docs" / "benchmarks.md"
+    records, scale, plain = {}, {}, {}
+    for name in filter(results.get, ROWS):
+        group = ROWS[name].group
+        (records if group == "records" else scale if group in SCALE_GROUPS else plain)[name] = results[name]
+    if all(len(advantages(records, peer)) == sum(row.group == "records" for row in ROWS.values()) for peer in PEERS):
+        image = "![Strongroom's advantage over PostgreSQL and etcd for audited records]"
+        text = "\n".join(summary(records, peer) for peer in PEERS)
+        page.with_name("benchmarks-records.svg").write_text(chart(records))
+        replace(page, "records", f"{image}(benchmarks-records.svg)\n\n{text}\n\n{table(records, PEERS)}\n")
+        replace(root / "README.md", "records", f"{image}(docs/benchmarks-records.svg)\n\n{text}\n")
+    elif records:
+        print("keeping the figures for records, which need each row on both peers", file=sys.stderr)
+    if scale:
+        replace(page, "scale", table(scale))
+    if plain and replace(page, "results", table(plain, ["etcd"])):
+        page.with_suffix(".svg").write_text(chart(plain))

@@ -16,14 +16,19 @@ import typing
 
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 from python_clients import python_calls
+from records import records
+from scale import audit_search, audit_since, erasure_bytes, erasure_latency
 from shares import under_attack
 
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
 # The options of each group's clusters.
-GROUPS = {"small": {}, "python": {}, "shares": {},
+GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
+          "audit": {"subjects": True, "voters": (1,)},
+          "small": {}, "python": {}, "shares": {},
           "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
+SCALE_GROUPS = {"erasure", "audit"}  # compared only with an older build
 NOT_IN_ETCD = {"get-at", "shares"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
@@ -363,6 +368,18 @@ def row(group, title, unit, function, once=False, **arguments):
 
 
 ROWS = {
+    **{f"record-{op}{suffix}": row("records", f"{title}, {who}", "/s", records, op=op, clients=clients)
+       for op, title in (("get", "audited get"), ("list", "audited list of 50"), ("mix", "90 % audited get, 10 % put"),
+                         ("put", "put"), ("update", "read-modify-write"))
+       for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    "erase-10k": row("erasure", "written for one erasure, 10,000 subjects", "MB", erasure_bytes, subjects=10_000),
+    "erase-1m": row("erasure", "written for one erasure, 1 million subjects", "MB", erasure_bytes, subjects=10 ** 6),
+    "erase-p99": row("erasure", "p99 of other calls during one erasure per second, 1 million subjects", "times normal",
+                     erasure_latency, subjects=10 ** 6),
+    **{name: row("audit", f"`{command}`, 10 million entries", "ms", audit_search, once=True, command=command)
+       for name, command in (("search-key", "audit search --key"), ("search-subject", "audit search --prefix"),
+                             ("search-end-user", "audit search --on-behalf-of"), ("export-subject", "export --subject"))},
+    "search-since": row("audit", "`audit search --since`, 10 million entries", "ms", audit_since, once=True),
     "get-1": row("small", "get of 256 B, 1 client", "/s", gets, size=256, clients=1),
     "get": row("small", "get of 256 B, 64 clients", "/s", gets, size=256, clients=64),
     "get-2k": row("small", "get of 2 KB, 64 clients", "/s", gets, size=RECORD, clients=64),
