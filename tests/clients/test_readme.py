@@ -38,9 +38,11 @@ def test_the_benchmark(tmp_path):
     """The second run keeps the rows of the first."""
     shorter = (f" --scale 0.002 --seconds 0.1 --passes 1 --settle 0 --etcd etcd --dir {tmp_path} --port-base 11100"
                f" --json {tmp_path}/saved.json --rows ")
-    for rows in ("pages resume backup", "put", ""):
+    for rows in ("pages resume backup", "put record-list-1 record-update-1 search-end-user search-since", ""):
         table = run("bash", "-ec", BENCHMARK + shorter + rows, cwd=ROOT).stdout
-    assert re.findall(r"\(`(\w+)`\) \|.*\*\*[\d.]+\*\*", table) == ["put", "pages", "resume", "backup"]
+    assert re.findall(r"\(`([\w-]+)`\) \|.*\*\*[\d.]+\*\*", table) == [
+        "record-list-1", "record-update-1", "put", "pages", "resume", "backup"]
+    assert "finds 500" in table and "finds 600" in table
 
 
 def test_the_load_generator_of_the_benchmark_rejects_wrong_results():
