@@ -123,6 +123,18 @@ def test_every_way_of_reading_has_an_entry(audited):
     assert [entry["keys"][0]["key"][-1] for entry in after(audited, last, "--prefix", "person/w")] == list("0123")
 
 
+@pytest.mark.parametrize("version", [0, 1], ids=["succeeds", "fails"])
+def test_a_write_that_compares_a_range_takes_one_commit(audited, version):
+    """A separate commit for the compare would add an entry of its own."""
+    started = now()
+    prefix = f"person/compared-{version}/".encode()
+    compare = m.Compare(key=prefix + b"a", range_end=prefix + b"z", version=version)
+    put = m.RequestOp(request_put=m.PutRequest(key=prefix + b"profile"))
+    response = m.TxnResponse.FromString(send(audited, "KV/Txn", m.TxnRequest(compare=[compare], success=[put])))
+    assert response.succeeded == (version == 0)
+    assert [entry["operation"] for entry in search(audited, "--key", prefix.decode() + "link", "--since", started)] == ["txn"]
+
+
 def test_logins_and_denials_are_recorded(audited, tmp_path):
     last = status(audited)["log"]["last"]
     for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
