@@ -61,6 +61,15 @@ storage:
   history_retention: 30d
   # The number of revisions that are kept, instead of history_retention.
   history_retention_revisions: 0
+  # Compress values of 128 bytes to 64 KiB with a dictionary (docs/operations/compression.md). At most 32
+  # entries, of which the first that matches a key applies. Stored values stay readable after any change.
+  # dictionaries:
+  #   # A key prefix, in which a star matches one segment. Required.
+  #   - keys: person/*/
+  #     # The name that was given to `strongroom dictionary add`. Required.
+  #     name: fhir
+  #     # The version that this command printed. Required.
+  #     version: 1
 
 # The audit log (docs/operations/audit.md).
 audit:

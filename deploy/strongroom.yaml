@@ -182,6 +182,7 @@ storage:
   # This node compresses values of at least this size, each on its own, before it proposes them. Smaller
   # ones cost more to read than they save. 0: off; docs/security.md describes what a compressed size
   # reveals. At most 4 MiB. Members may differ, and all of them read compressed values.
+  # The policy's storage.dictionaries apply regardless.
   compression_min_bytes: 4096
   # Startup checks every page of a database up to this size, and this much of the Raft log; at most
   # 1 TiB. The scrub checks the rest. 0: always check everything, which takes seconds per gigabyte.

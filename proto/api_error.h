@@ -222,6 +222,16 @@ enum sr_grpc_code {
       "strongroom: erasure.subjects: a pattern cannot be removed")                                 \
     X(POLICY_EXCLUDES_MEMBER, FAILED_PRECONDITION,                                                 \
       "strongroom: backup.allowed_regions: a member is in another region")                         \
+    X(DICTIONARY_INVALID, INVALID_ARGUMENT,                                                        \
+      "strongroom: content: not a zstd dictionary of at most 128 KiB")                             \
+    X(DICTIONARY_NAME, INVALID_ARGUMENT,                                                           \
+      "strongroom: name: must be 1 to 63 of a-z, 0-9, and inner '-'")                              \
+    X(DICTIONARY_EXISTS, FAILED_PRECONDITION,                                                      \
+      "strongroom: content: another dictionary has the same ID")                                   \
+    X(DICTIONARIES_FULL, FAILED_PRECONDITION,                                                      \
+      "strongroom: a cluster holds at most 128 dictionaries, of 1.5 MiB in total")                 \
+    X(DICTIONARY_MISSING, FAILED_PRECONDITION,                                                     \
+      "strongroom: storage.dictionaries: no such name and version; add the dictionary first")      \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

@@ -219,6 +219,16 @@
 #define SR_POLICY_BYTES_MAX ((size_t)60 * 1024)
 /* Its settings, lists, and sections. The longest lists together have fewer. */
 #define SR_POLICY_FIELDS_MAX 1024
+/* One compression dictionary, and all of them. They fit in the first chunk of a snapshot. */
+#define SR_DICTIONARY_BYTES_MAX   ((size_t)128 * 1024)
+#define SR_DICTIONARIES_BYTES_MAX ((size_t)1536 * 1024)
+#define SR_DICTIONARIES_MAX       128
+/* Entries of storage.dictionaries. */
+#define SR_DICTIONARY_RULES_MAX 32
+/* The values that a dictionary compresses. Padding hides the size of most smaller ones, and larger
+ * ones gain little. */
+#define SR_DICTIONARY_VALUE_BYTES_MIN 128
+#define SR_DICTIONARY_VALUE_BYTES_MAX ((size_t)64 * 1024)
 /* Pending actions other than erasures. At most one of them is a policy. */
 #define SR_PENDING_ACTIONS_MAX 16
 /* Revoked certificates that the cluster remembers. Beyond that, it forgets the oldest of the CA

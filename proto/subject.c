@@ -8,7 +8,7 @@
 
 #include "proto/limits.h"
 
-bool sr_subject_pattern_is_valid(const char *pattern)
+bool sr_key_pattern_is_valid(const char *pattern)
 {
     size_t size = strlen(pattern);
     for (size_t i = 0; i < size; i++) {
@@ -17,8 +17,13 @@ bool sr_subject_pattern_is_valid(const char *pattern)
             return false;
         }
     }
-    return strchr(pattern, '*') != NULL && size <= SR_SUBJECT_PATTERN_BYTES_MAX &&
-           pattern[size - 1] == '/';
+    return size > 0 && size <= SR_SUBJECT_PATTERN_BYTES_MAX;
+}
+
+bool sr_subject_pattern_is_valid(const char *pattern)
+{
+    return sr_key_pattern_is_valid(pattern) && strchr(pattern, '*') != NULL &&
+           pattern[strlen(pattern) - 1] == '/';
 }
 
 bool sr_subject_patterns_overlap(const char *one, const char *other)

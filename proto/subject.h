@@ -12,8 +12,10 @@
 /* Precedes the user's name in the requester of an erasure, if the client had no certificate. */
 #define SR_REQUESTER_USER_PREFIX "user:"
 
-/* Whether @pattern has that form, with at least one star, in printable ASCII, and is not too long.
- */
+/* Whether @pattern has that form, in printable ASCII, and is not too long. Its last segment may be
+ * the start of a literal. */
+bool sr_key_pattern_is_valid(const char *pattern);
+/* The same, with at least one star and a trailing slash. */
 bool sr_subject_pattern_is_valid(const char *pattern);
 /* Whether one key can match both of these valid patterns. It would have two subjects. */
 bool sr_subject_patterns_overlap(const char *one, const char *other);

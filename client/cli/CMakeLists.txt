@@ -22,7 +22,7 @@ add_executable(strongroom
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
     offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/rotate_key.c offline/unfence.c offline/unseal.c
-    policy/pending.c policy/policy.c
+    policy/dictionary.c policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c

@@ -53,6 +53,7 @@ nav:
           - Erasure: docs/operations/erasure.md
       - Maintenance runbooks:
           - Change the policy: docs/operations/policy.md
+          - Compress small records: docs/operations/compression.md
           - Reload the configuration: docs/operations/reload.md
           - Rolling restart: docs/operations/rolling-restart.md
           - Rolling upgrade: docs/operations/rolling-upgrade.md

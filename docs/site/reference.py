@@ -161,7 +161,7 @@ def type_and_default(path, key):
 def weakening(key):
     """Returns the phrase for a key's enum sr_weaker, if there is one."""
     phrases = {"list": ("a removal", "an addition"), "choice": ("`false`", "`true`")}.get(key["type"], ("less", "more"))
-    return [f"{phrase} weakens" for phrase in ["any change", *phrases][key["weaker"]:key["weaker"] + 1]]
+    return [f"{phrase} weakens" for phrase in ["any change", *phrases, "any change but a removal"][key["weaker"]:key["weaker"] + 1]]
 
 
 def configuration(schema, example_path):

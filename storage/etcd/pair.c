@@ -27,13 +27,13 @@ size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_
     return version->tombstone ? ETCD_TOMBSTONE_BYTES : ETCD_REVISION_BYTES;
 }
 
-static int decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher,
+static int decode(struct etcd_decoder *decoder, struct sr_view *view,
                   struct sr_snapshot_version *item, struct sr_err *err)
 {
     if (item->version.encrypted) {
         struct sr_buf *out = &decoder->decrypted;
         sr_buf_reserve(out, item->value.size);
-        SR_TRY(sr_subject_decrypt(cipher, item->key, item->value, out->data, err));
+        SR_TRY(sr_subject_decrypt(sr_view_cipher(view), item->key, item->value, out->data, err));
         item->value = (struct sr_bytes){out->data, item->value.size - SR_SUBJECT_OVERHEAD_BYTES};
     }
     if (item->version.plain_size == 0) {
@@ -41,8 +41,7 @@ static int decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher
     }
     struct sr_buf *out = &decoder->decompressed;
     sr_buf_clear(out);
-    int status =
-        sr_decompress(&decoder->decompressor, item->value, item->version.plain_size, out, err);
+    int status = sr_view_decompress(view, &item->version, item->value, out, err);
     item->value = sr_buf_bytes(out);
     return status;
 }
@@ -52,7 +51,7 @@ int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_view *view,
 {
     int status = SR_NOT_FOUND;
     if (sr_view_hides(view, item->key) == NULL) {
-        status = decode(decoder, sr_view_cipher(view), item, err);
+        status = decode(decoder, view, item, err);
         if (status == SR_NOT_FOUND) {
             (void)sr_view_is_erased(view, item->key, item->value);
         }
@@ -65,7 +64,6 @@ int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_view *view,
 void etcd_decoder_close(struct etcd_decoder *decoder)
 {
     sr_read_guard_reset(&decoder->guard);
-    sr_decompressor_close(&decoder->decompressor);
     sr_buf_wipe(&decoder->decrypted);
     sr_buf_wipe(&decoder->decompressed);
 }

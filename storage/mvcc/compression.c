@@ -4,17 +4,114 @@
  */
 #include "storage/mvcc/compression.h"
 
+#include <stdatomic.h>
+#include <zdict.h>
 #include <zstd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
+#include "proto/limits.h"
 
-#define LEVEL 1
+#define LEVEL            1
+#define DICTIONARY_LEVEL 3
+#define MIXING_PASSES    61
 
 /* In the frame header descriptor, which follows the magic number (RFC 8878, 3.1.1.1.1). */
 #define CHECKSUM_FLAG 0x04
 
-size_t sr_compress(struct sr_compressor *compressor, struct sr_bytes value, uint8_t *out,
-                   size_t capacity)
+/* ---- Dictionaries ---- */
+
+struct sr_dictionaries *sr_dictionaries_new(size_t count)
+{
+    struct sr_dictionaries *dictionaries =
+        sr_zalloc(sizeof(*dictionaries) + count * sizeof(dictionaries->list[0]));
+    dictionaries->count = count;
+    return dictionaries;
+}
+
+static void dictionary_close(struct sr_dictionary *dictionary)
+{
+    (void)ZSTD_freeCDict(atomic_load(&dictionary->for_compression));
+    (void)ZSTD_freeDDict(atomic_load(&dictionary->for_decompression));
+}
+
+void sr_dictionaries_free(struct sr_dictionaries *dictionaries)
+{
+    for (size_t i = 0; dictionaries != NULL && i < dictionaries->count; i++) {
+        dictionary_close(&dictionaries->list[i]);
+    }
+    sr_free(dictionaries);
+}
+
+/* These two return NULL if the dictionary is malformed or memory is exhausted. */
+static const ZSTD_CDict *compression_tables(struct sr_dictionary *dictionary)
+{
+    if (atomic_load(&dictionary->for_compression) == NULL) {
+        ZSTD_CDict *none = NULL;
+        ZSTD_CDict *tables =
+            ZSTD_createCDict(dictionary->content.data, dictionary->content.size, DICTIONARY_LEVEL);
+        if (!atomic_compare_exchange_strong(&dictionary->for_compression, &none, tables)) {
+            (void)ZSTD_freeCDict(tables);
+        }
+    }
+    return atomic_load(&dictionary->for_compression);
+}
+
+static const ZSTD_DDict *decompression_tables(struct sr_dictionary *dictionary)
+{
+    if (atomic_load(&dictionary->for_decompression) == NULL) {
+        ZSTD_DDict *none = NULL;
+        ZSTD_DDict *tables = ZSTD_createDDict(dictionary->content.data, dictionary->content.size);
+        if (!atomic_compare_exchange_strong(&dictionary->for_decompression, &none, tables)) {
+            (void)ZSTD_freeDDict(tables);
+        }
+    }
+    return atomic_load(&dictionary->for_decompression);
+}
+
+uint32_t sr_dictionary_id(struct sr_bytes content)
+{
+    return content.size <= SR_DICTIONARY_BYTES_MAX
+               ? ZSTD_getDictID_fromDict(content.data, content.size)
+               : 0;
+}
+
+bool sr_dictionary_is_usable(struct sr_bytes content)
+{
+    SR_AUTO(dictionary_close) struct sr_dictionary dictionary = {.content = content};
+    return sr_dictionary_id(content) != 0 && compression_tables(&dictionary) != NULL &&
+           decompression_tables(&dictionary) != NULL;
+}
+
+int sr_dictionary_train(const void *samples, const size_t *sizes, unsigned count, size_t bytes_max,
+                        struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) uint8_t *content = sr_alloc(bytes_max);
+    SR_AUTO(sr_buf_close) struct sr_buf mixed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf mixed_sizes = {0};
+    /* zstd only tests with the last quarter, which may be all samples of one kind. So mix them. */
+    for (unsigned pass = 0; pass < MIXING_PASSES; pass++) {
+        const uint8_t *sample = samples;
+        for (unsigned i = 0; i < count; sample += sizes[i++]) {
+            if (i % MIXING_PASSES == pass) {
+                sr_buf_append(&mixed, sample, sizes[i]);
+                sr_buf_append(&mixed_sizes, &sizes[i], sizeof(sizes[i]));
+            }
+        }
+    }
+    size_t size = ZDICT_trainFromBuffer(content, bytes_max, mixed.data,
+                                        (const void *)mixed_sizes.data, count);
+    if (ZDICT_isError(size)) {
+        return sr_err_set(err, SR_INVALID, "train a dictionary: %s", ZDICT_getErrorName(size));
+    }
+    sr_buf_append(out, content, size);
+    return SR_OK;
+}
+
+/* ---- Values ---- */
+
+size_t sr_compress(struct sr_compressor *compressor, struct sr_dictionary *dictionary,
+                   struct sr_bytes value, uint8_t *out, size_t capacity)
 {
     ZSTD_CCtx *context = compressor->context;
     if (context == NULL) {
@@ -23,6 +120,10 @@ size_t sr_compress(struct sr_compressor *compressor, struct sr_bytes value, uint
                  !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, LEVEL)) &&
                  !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)));
     }
+    const ZSTD_CDict *tables = dictionary != NULL ? compression_tables(dictionary) : NULL;
+    /* A frame that did not fit has left its session open, which forbids another dictionary. */
+    sr_check(!ZSTD_isError(ZSTD_CCtx_reset(context, ZSTD_reset_session_only)) &&
+             !ZSTD_isError(ZSTD_CCtx_refCDict(context, tables)));
     size_t size = ZSTD_compress2(context, out, capacity, value.data, value.size);
     return ZSTD_isError(size) ? 0 : size;
 }
@@ -43,8 +144,28 @@ static bool is_single_frame(struct sr_bytes frame, size_t plain_size)
            ZSTD_findFrameCompressedSize(frame.data, frame.size) == frame.size;
 }
 
-int sr_decompress(struct sr_decompressor *decompressor, struct sr_bytes frame, size_t plain_size,
-                  struct sr_buf *out, struct sr_err *err)
+/* Returns the size of the content, or an error code of zstd. */
+static size_t decompress_frame(ZSTD_DCtx *context, struct sr_dictionaries *dictionaries,
+                               struct sr_bytes frame, void *out, size_t capacity)
+{
+    uint32_t id = ZSTD_getDictID_fromFrame(frame.data, frame.size);
+    for (size_t i = 0; dictionaries != NULL && i < dictionaries->count; i++) {
+        struct sr_dictionary *dictionary = &dictionaries->list[i];
+        if (dictionary->id == id) {
+            const ZSTD_DDict *tables = decompression_tables(dictionary);
+            /* The second way is slower, but needs no memory. */
+            return tables != NULL ? ZSTD_decompress_usingDDict(context, out, capacity, frame.data,
+                                                               frame.size, tables)
+                                  : ZSTD_decompress_usingDict(context, out, capacity, frame.data,
+                                                              frame.size, dictionary->content.data,
+                                                              dictionary->content.size);
+        }
+    }
+    return ZSTD_decompressDCtx(context, out, capacity, frame.data, frame.size);
+}
+
+int sr_decompress(struct sr_decompressor *decompressor, struct sr_dictionaries *dictionaries,
+                  struct sr_bytes frame, size_t plain_size, struct sr_buf *out, struct sr_err *err)
 {
     if (decompressor->context == NULL) {
         /* Decompression in one call allocates nothing more, so memory cannot affect its result. */
@@ -53,8 +174,8 @@ int sr_decompress(struct sr_decompressor *decompressor, struct sr_bytes frame, s
     }
     size_t before = out->size;
     if (is_single_frame(frame, plain_size) &&
-        ZSTD_decompressDCtx(decompressor->context, sr_buf_extend(out, plain_size), plain_size,
-                            frame.data, frame.size) == plain_size) {
+        decompress_frame(decompressor->context, dictionaries, frame, sr_buf_extend(out, plain_size),
+                         plain_size) == plain_size) {
         return SR_OK;
     }
     out->size = before;

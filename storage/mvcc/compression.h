@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Compresses and decompresses single values (decision 0103). A compressed value is exactly one zstd
- * frame (RFC 8878) with its content size and checksum, and without a dictionary. Only the
- * version's header, not these bytes, marks a value as compressed.
+ * frame (RFC 8878) with its content size and checksum, and the ID of its dictionary if it has one
+ * (decision 0172). Only the version's header, not these bytes, marks a value as compressed.
  *
- * The zero value of both structs is ready for use. One thread at a time.
+ * The zero value of a compressor or decompressor is ready for use, by one thread at a time.
  */
 #ifndef SR_STORAGE_MVCC_COMPRESSION_H
 #define SR_STORAGE_MVCC_COMPRESSION_H
@@ -12,14 +12,45 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+/* ---- Dictionaries: any thread ---- */
+
+struct sr_dictionary {
+    uint32_t id;
+    struct sr_bytes content; /* borrowed */
+    /* zstd's tables, which are built at the first use: less than 1 MiB. */
+    _Atomic(struct ZSTD_CDict_s *) for_compression;
+    _Atomic(struct ZSTD_DDict_s *) for_decompression;
+};
+
+struct sr_dictionaries {
+    size_t count;
+    struct sr_dictionary list[];
+};
+
+/* Returns @count dictionaries, whose IDs and contents the caller sets. */
+struct sr_dictionaries *sr_dictionaries_new(size_t count);
+void sr_dictionaries_free(struct sr_dictionaries *dictionaries); /* accepts NULL */
+
+/* Returns the ID in the header of @content, or 0 if it has none or is too large. All versions of
+ * libzstd agree on this. */
+uint32_t sr_dictionary_id(struct sr_bytes content);
+/* Whether @content has an ID, and this libzstd can both compress and decompress with it. */
+bool sr_dictionary_is_usable(struct sr_bytes content);
+/* Appends a dictionary of at most @bytes_max to @out. @samples is the concatenation of @count
+ * values with the @sizes. Takes seconds. SR_INVALID: the samples do not suffice. */
+int sr_dictionary_train(const void *samples, const size_t *sizes, unsigned count, size_t bytes_max,
+                        struct sr_buf *out, struct sr_err *err);
+
+/* ---- Values ---- */
+
 struct sr_compressor {
-    struct ZSTD_CCtx_s *context; /* less than 1 MiB, allocated at the first use */
+    struct ZSTD_CCtx_s *context; /* less than 2 MiB, allocated at the first use */
 };
 
 /* Compresses @value into the @capacity bytes at @out. Returns the size of the frame, or 0 if it
- * does not fit or memory is exhausted. */
-size_t sr_compress(struct sr_compressor *compressor, struct sr_bytes value, uint8_t *out,
-                   size_t capacity);
+ * does not fit or memory is exhausted. @dictionary may be NULL. */
+size_t sr_compress(struct sr_compressor *compressor, struct sr_dictionary *dictionary,
+                   struct sr_bytes value, uint8_t *out, size_t capacity);
 void sr_compressor_close(struct sr_compressor *compressor);
 
 struct sr_decompressor {
@@ -27,10 +58,11 @@ struct sr_decompressor {
 };
 
 /* Appends the content of @frame to @out. SR_KEY, as for a value that its subject's key does not
- * decrypt: @frame is not such a frame of exactly @plain_size bytes, and @out is unchanged. No more
- * than @plain_size bytes are ever produced. */
-int sr_decompress(struct sr_decompressor *decompressor, struct sr_bytes frame, size_t plain_size,
-                  struct sr_buf *out, struct sr_err *err);
+ * decrypt: @frame is not such a frame of exactly @plain_size bytes, or its dictionary is missing,
+ * and @out is unchanged. No more than @plain_size bytes are ever produced. @dictionaries may be
+ * NULL. */
+int sr_decompress(struct sr_decompressor *decompressor, struct sr_dictionaries *dictionaries,
+                  struct sr_bytes frame, size_t plain_size, struct sr_buf *out, struct sr_err *err);
 void sr_decompressor_close(struct sr_decompressor *decompressor);
 
 #endif

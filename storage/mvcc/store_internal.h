@@ -199,7 +199,8 @@ struct sr_view {
     int open_status; /* not SR_OK: opening failed with err; reads return this */
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
-    struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
+    struct sr_subject_cipher *cipher;      /* NULL: none was needed yet */
+    struct sr_system_record *dictionaries; /* a reference; NULL: there are none */
     struct sr_decompressor decompressor;
     struct sr_system_record
         *erasure;                /* a reference, for hidden.h; NULL: no subject was ever hidden */

@@ -47,6 +47,7 @@ void sr_system_record_unref(struct sr_system_record *record)
 {
     if (record != NULL &&
         atomic_fetch_sub_explicit(&record->references, 1, memory_order_acq_rel) == 1) {
+        sr_dictionaries_free(record->dictionaries);
         sr_system_record_secret_unref(record->secret);
         sr_shared_unref(record->message);
         sr_free(record->hidden);

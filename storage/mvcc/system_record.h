@@ -28,18 +28,20 @@
 #include "proto/shared.h"
 
 struct sr_decryptor;
+struct sr_dictionaries;
 struct sr_hidden;
 struct sr_statehash;
 struct sr_store;
 
 enum sr_system_record_id {
-    SR_SYSTEM_MEMBERSHIP, /* storage/state/cluster/membership.c */
-    SR_SYSTEM_CATALOG,    /* storage/state/backup/catalog.c */
-    SR_SYSTEM_USERS,      /* storage/state/auth/users_state.c */
-    SR_SYSTEM_SESSIONS,   /* storage/state/auth/sessions_command.c */
-    SR_SYSTEM_AUDIT,      /* storage/state/audit/audit_state.c */
-    SR_SYSTEM_ERASURE,    /* storage/state/erasure/erasure_state.c */
-    SR_SYSTEM_POLICY,     /* storage/state/policy/policy_state.c */
+    SR_SYSTEM_MEMBERSHIP,   /* storage/state/cluster/membership.c */
+    SR_SYSTEM_CATALOG,      /* storage/state/backup/catalog.c */
+    SR_SYSTEM_USERS,        /* storage/state/auth/users_state.c */
+    SR_SYSTEM_SESSIONS,     /* storage/state/auth/sessions_command.c */
+    SR_SYSTEM_AUDIT,        /* storage/state/audit/audit_state.c */
+    SR_SYSTEM_ERASURE,      /* storage/state/erasure/erasure_state.c */
+    SR_SYSTEM_POLICY,       /* storage/state/policy/policy_state.c */
+    SR_SYSTEM_DICTIONARIES, /* storage/state/policy/dictionaries.c */
     SR_SYSTEM_RECORDS
 };
 
@@ -61,6 +63,8 @@ struct sr_system_record {
     struct sr_system_record_secret *secret; /* a reference; NULL: there is none */
     struct sr_hidden *hidden; /* of the erasure state (hidden.h); owned; may be NULL */
     const void *message;      /* shared (proto/shared.h); NULL if the type has no descriptor */
+    /* Of the dictionary state, in the order of its message (compression.h); owned. */
+    struct sr_dictionaries *dictionaries;
     size_t size;
     uint8_t packed[];
 };
@@ -95,6 +99,7 @@ const void *sr_system_record_unpack(struct sr_system_record *record,
                                     const ProtobufCMessageDescriptor *descriptor);
 struct sr_system_record *sr_system_record_ref(struct sr_system_record *record); /* accepts NULL */
 void sr_system_record_unref(struct sr_system_record *record);                   /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_system_record_unref, struct sr_system_record *);
 
 struct sr_system_record_secret *sr_system_record_secret_new(struct sr_bytes secret); /* copied */
 struct sr_system_record_secret *sr_system_record_secret_ref(struct sr_system_record_secret *secret);

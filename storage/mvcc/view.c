@@ -116,6 +116,7 @@ static void acquire_tables(struct sr_view *view, bool writer)
             sr_memtable_ref(tables[i]);
         }
     }
+    view->dictionaries = sr_system_record_ref(store->published_records[SR_SYSTEM_DICTIONARIES]);
     view->state = store->published;
     struct sr_system_record *erasure = store->published_records[SR_SYSTEM_ERASURE];
     view->erasure =
@@ -137,6 +138,8 @@ static void release_tables(struct sr_view *view)
     sr_system_record_unref(view->erasure);
     view->erasure = NULL;
     view->guard = NULL;
+    sr_system_record_unref(view->dictionaries);
+    view->dictionaries = NULL;
 }
 
 int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)

@@ -164,6 +164,9 @@ static bool weakens(const struct comparison *comparison, const struct sr_config_
     if (key->weaker == SR_WEAKER_IF_CHANGED || key->weaker == SR_WEAKER_NEVER) {
         return key->weaker == SR_WEAKER_IF_CHANGED;
     }
+    if (key->weaker == SR_WEAKER_UNLESS_REMOVED) {
+        return to != NULL;
+    }
     if (key->type == SR_CONFIG_LIST) {
         bool was_unlimited = key->is_zero_unlimited && !has_key(&comparison->from, key);
         bool is_unlimited = key->is_zero_unlimited && !has_key(&comparison->to, key);

@@ -26,6 +26,14 @@ static const char *pattern(const char *text)
                  "and each star as an entire segment";
 }
 
+static const char *key_pattern(const char *text)
+{
+    return sr_key_pattern_is_valid(text)
+               ? NULL
+               : "must be a prefix like \"person/*/\": up to 127 ASCII characters, with each star "
+                 "as an entire segment before a slash";
+}
+
 static const char *recovery_key(const char *text)
 {
     struct sr_recovery_public key;
@@ -34,11 +42,12 @@ static const char *recovery_key(const char *text)
                : "must be a public recovery key, or the absolute path of a file with one";
 }
 
-/* Without one of the first three, every change weakens. Protection includes availability, so a
+/* Without one of the first four, every change weakens. Protection includes availability, so a
  * change also weakens if it can stop all writes, overload the nodes, or never be undone. */
 /* clang-format off */
 #define LOWER          .weaker = SR_WEAKER_IF_LOWER
 #define HIGHER         .weaker = SR_WEAKER_IF_HIGHER
+#define UNLESS_REMOVED .weaker = SR_WEAKER_UNLESS_REMOVED
 #define NEUTRAL        .weaker = SR_WEAKER_NEVER
 #define ZERO_UNLIMITED .is_zero_unlimited = true
 
@@ -85,6 +94,14 @@ static const struct sr_config_key backup_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_dictionary_rule
+static const struct sr_config_key dictionary_keys[] = {
+    TEXT("keys", keys, .check = key_pattern, REQUIRED, UNLESS_REMOVED),
+    TEXT("name", name, .check = sr_schema_check_name, REQUIRED, UNLESS_REMOVED),
+    NUMBER("version", version, 1, SR_DICTIONARIES_MAX, 0, REQUIRED, UNLESS_REMOVED),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
@@ -106,6 +123,7 @@ static const struct sr_config_key policy_keys[] = {
     NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0, LOWER, ZERO_UNLIMITED),
     DURATION("storage.history_retention", storage.history_retention_ms, 0, 366 * DAY, 30 * DAY, LOWER, ZERO_UNLIMITED),
     NUMBER("storage.history_retention_revisions", storage.history_retention_revisions, 0, UINT64_C(1000000000000), 0, LOWER, ZERO_UNLIMITED),
+    LIST("storage.dictionaries", storage.dictionaries, OF_STRUCT(sr_dictionary_rule, dictionary_keys), 0, SR_DICTIONARY_RULES_MAX, UNLESS_REMOVED),
 
     BOOLEAN("audit.enabled", audit.enabled, LOWER),
     LIST("audit.read_prefixes", audit.read_prefixes, OF_TEXT(0, SR_AUDIT_PREFIX_BYTES_MAX, NULL), 0, SR_AUDIT_READS_MAX, LOWER),

@@ -13,6 +13,13 @@
 #include "storage/policy/backup.h"
 #include "storage/policy/schema.h"
 
+/* Names the dictionary that compresses the values of some keys. */
+struct sr_dictionary_rule {
+    char *keys; /* a pattern (proto/subject.h) */
+    char *name;
+    unsigned version;
+};
+
 struct sr_policy {
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
@@ -39,7 +46,9 @@ struct sr_policy {
     struct {
         uint64_t quota_bytes;          /* 0, the default: only the disk limits the database */
         uint64_t history_retention_ms; /* 0: no limit */
-        uint64_t history_retention_revisions; /* 0: no limit; only one of the two is set */
+        uint64_t history_retention_revisions;    /* 0: no limit; only one of the two is set */
+        struct sr_dictionary_rule *dictionaries; /* the first match applies */
+        unsigned dictionaries_count;
     } storage;
     struct {
         bool required;                    /* authentication is always on (decision 0083) */

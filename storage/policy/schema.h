@@ -28,6 +28,7 @@ enum sr_weaker {
     SR_WEAKER_IF_CHANGED, /* the default, so that a new key is protected */
     SR_WEAKER_IF_LOWER,
     SR_WEAKER_IF_HIGHER,
+    SR_WEAKER_UNLESS_REMOVED,
     SR_WEAKER_NEVER,
 };
 

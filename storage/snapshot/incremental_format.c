@@ -9,7 +9,7 @@
 #define MAGIC_BYTES 8
 #define FLAGS_KNOWN                                                                                \
     (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_USERS | SR_INCREMENTAL_FLAG_AUDIT |          \
-     SR_INCREMENTAL_FLAG_POLICY)
+     SR_INCREMENTAL_FLAG_POLICY | SR_INCREMENTAL_FLAG_DICTIONARIES)
 
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
@@ -22,6 +22,7 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
     sr_buf_append_u32(out, (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
                                (header->has_users ? SR_INCREMENTAL_FLAG_USERS : 0) |
                                (header->has_policy ? SR_INCREMENTAL_FLAG_POLICY : 0) |
+                               (header->has_dictionaries ? SR_INCREMENTAL_FLAG_DICTIONARIES : 0) |
                                (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
@@ -44,6 +45,10 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
     if (header->has_policy) {
         sr_buf_append_u32(out, (uint32_t)header->policy_record.size);
         sr_buf_append(out, header->policy_record.data, header->policy_record.size);
+    }
+    if (header->has_dictionaries) {
+        sr_buf_append_u32(out, (uint32_t)header->dictionaries.size);
+        sr_buf_append(out, header->dictionaries.data, header->dictionaries.size);
     }
 }
 
@@ -69,6 +74,7 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
     ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
     ret->has_users = (incompatible & SR_INCREMENTAL_FLAG_USERS) != 0;
     ret->has_policy = (incompatible & SR_INCREMENTAL_FLAG_POLICY) != 0;
+    ret->has_dictionaries = (incompatible & SR_INCREMENTAL_FLAG_DICTIONARIES) != 0;
     ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
     return SR_OK;
 }
@@ -100,6 +106,9 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
     }
     if (header.has_policy) {
         header.policy_record = sr_read_bytes(&reader, sr_read_u32(&reader));
+    }
+    if (header.has_dictionaries) {
+        header.dictionaries = sr_read_bytes(&reader, sr_read_u32(&reader));
     }
     if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
         info->since > info->until || (info->since == info->until && !header.has_audit) ||

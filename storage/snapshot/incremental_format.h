@@ -10,7 +10,8 @@
  *                with incompatible flag 64: the span of the audit entries here, the span of the
  *                entire log, size u32 and audit state. Then until may equal since;
  *                with incompatible flag 8: size u32 and the users and roles;
- *                with incompatible flag 512: size u32 and the policy state
+ *                with incompatible flag 512: size u32 and the policy state;
+ *                with incompatible flag 1024: size u32 and the dictionary state
  *   'L' leases   those granted at since or later that still exist (leases.h); only with
  *                incompatible flag 2
  *   'A' audit    the blocks of those entries
@@ -29,10 +30,11 @@
 #define SR_INCREMENTAL_FORMAT 2
 
 /* Incompatible flags for the optional sections. */
-#define SR_INCREMENTAL_FLAG_LEASES 2u
-#define SR_INCREMENTAL_FLAG_USERS  8u
-#define SR_INCREMENTAL_FLAG_AUDIT  64u
-#define SR_INCREMENTAL_FLAG_POLICY 512u
+#define SR_INCREMENTAL_FLAG_LEASES       2u
+#define SR_INCREMENTAL_FLAG_USERS        8u
+#define SR_INCREMENTAL_FLAG_AUDIT        64u
+#define SR_INCREMENTAL_FLAG_POLICY       512u
+#define SR_INCREMENTAL_FLAG_DICTIONARIES 1024u
 
 enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C' };
 
@@ -42,10 +44,12 @@ struct sr_incremental_header {
     bool has_audit;
     bool has_users;
     bool has_policy;
+    bool has_dictionaries;          /* one was added at info.since or later */
     struct sr_audit_span audit_log; /* the entire log */
     struct sr_bytes audit_record;   /* not owned */
     struct sr_bytes users_record;   /* as of info.index; not owned */
     struct sr_bytes policy_record;  /* likewise */
+    struct sr_bytes dictionaries;   /* as of info.index or later; not owned */
     struct sr_incremental_info info;
 };
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);

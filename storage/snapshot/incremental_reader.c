@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/policy.pb-c.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/store_internal.h"
@@ -283,6 +284,15 @@ static void fill_header(struct sr_incremental_reader *reader)
         .policy_record = {reader->policy_record.data, reader->policy_record.size},
         .info = reader->info};
 
+    /* The published dictionaries include the flushed ones. Earlier backups have the older ones. */
+    SR_AUTO_PTR(sr_system_record_unref)
+    struct sr_system_record *record =
+        sr_system_record_published(reader->store, SR_SYSTEM_DICTIONARIES);
+    const Strongroom__V1__DictionaryState *state = record != NULL ? record->message : NULL;
+    if (state != NULL && state->revision >= reader->info.since) {
+        header.has_dictionaries = true;
+        header.dictionaries = (struct sr_bytes){record->packed, record->size};
+    }
     sr_incremental_header_pack(&header, &reader->chunk);
 }
 

@@ -11,5 +11,5 @@ strongroom_library(sr_state
         auth/users_narrow.c auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
         erasure/grace_period.c erasure/key_copies.c
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c
-        policy/policy_command.c policy/policy_effects.c policy/policy_state.c
+        policy/dictionaries.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

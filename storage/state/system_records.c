@@ -10,6 +10,7 @@
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/erasure/erasure_state.h"
+#include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
 
 /* An AuditState whose policy is present, but empty. */
@@ -56,4 +57,9 @@ const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
                           .snapshot_flag = 512,
                           .event = 12,
                           .check = sr_policy_state_check},
+    [SR_SYSTEM_DICTIONARIES] = {.name = "dictionaries",
+                                .descriptor = &strongroom__v1__dictionary_state__descriptor,
+                                .snapshot_flag = 1024,
+                                .event = 13,
+                                .check = sr_dictionary_state_check},
 };

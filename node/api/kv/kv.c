@@ -271,14 +271,13 @@ static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessag
 void api_compress_values(struct sr_api *api, Strongroom__Command *command)
 {
     const struct sr_config *config = api->env->config;
-    sr_command_compress(api_state(api, &api_kv_service), command,
+    sr_command_compress(api_state(api, &api_kv_service), command, &api->policy.policy,
                         config != NULL ? config->storage.compression_min_bytes : 0);
 }
 
 static void *open_kv(struct sr_api *api)
 {
-    (void)api;
-    return sr_command_compressor_new();
+    return sr_command_compressor_new(api->env->store);
 }
 
 static void close_kv(void *state)

@@ -11,7 +11,7 @@ extern const struct api_service api_kv_service;
 
 api_handler api_range_stream;
 
-/* Compresses the large values that @command puts. They are valid until the next call. */
+/* Compresses the values that @command puts. They are valid until the next call. */
 void api_compress_values(struct sr_api *api, Strongroom__Command *command);
 
 #endif

@@ -11,7 +11,9 @@
 #include "base/secret.h"
 #include "node/config/config.h"
 #include "proto/command.h"
+#include "proto/message.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/compression.h"
 
 static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
 {
@@ -26,6 +28,17 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
     response.state = sr_unconst(state);
     response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
+    SR_SHARED const Strongroom__V1__DictionaryState *stored =
+        sr_system_record_message(api->env->store, SR_SYSTEM_DICTIONARIES);
+    Strongroom__V1__Dictionary summaries[SR_DICTIONARIES_MAX];
+    Strongroom__V1__Dictionary *list[SR_DICTIONARIES_MAX];
+    for (size_t i = 0; i < stored->n_dictionaries; i++) {
+        summaries[i] = *stored->dictionaries[i];
+        summaries[i].content = (ProtobufCBinaryData){0};
+        list[i] = &summaries[i];
+    }
+    response.dictionaries = list;
+    response.n_dictionaries = stored->n_dictionaries;
     if (response.state->version == 0) {
         sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
     } else {
@@ -84,6 +97,19 @@ static void handle_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMes
     decide(api, call, message, STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL);
 }
 
+/* Apply checks only the header, because its result must not depend on the version of libzstd. */
+static void handle_add_dictionary(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
+{
+    Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(
+        ADD_DICTIONARY, add_dictionary, (Strongroom__V1__AddDictionaryRequest *)message);
+    if (sr_dictionary_is_usable(sr_bytes_from(change.add_dictionary->content))) {
+        propose(api, call, change);
+    } else {
+        sr_call_fail_api(call, SR_API_DICTIONARY_INVALID);
+    }
+}
+
 static const struct api_method methods[] = {
     {"/strongroom.v1.Policy/Get", &strongroom__v1__policy_get_request__descriptor, handle_get,
      .flags = ADMIN_ONLY | READS_AUDIT, .flags_for = flags_for_get},
@@ -93,6 +119,8 @@ static const struct api_method methods[] = {
      handle_confirm, .flags = ADMIN_ONLY, .audit_name = "pending.confirm"},
     {"/strongroom.v1.Policy/Cancel", &strongroom__v1__pending_action_request__descriptor,
      handle_cancel, .flags = ADMIN_ONLY, .audit_name = "pending.cancel"},
+    {"/strongroom.v1.Policy/AddDictionary", &strongroom__v1__add_dictionary_request__descriptor,
+     handle_add_dictionary, .flags = ADMIN_ONLY},
     {0},
 };
 

@@ -87,6 +87,7 @@ void sr_staged_close(struct sr_staged *staged)
     sr_buf_wipe(&staged->audit_state);
     sr_buf_wipe(&staged->users);
     sr_buf_wipe(&staged->policy);
+    sr_buf_close(&staged->dictionaries);
     sr_buf_wipe(&staged->next_users);
     sr_buf_wipe(&staged->next_policy);
     sr_free(staged);
@@ -282,6 +283,9 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     }
     if (staged->users.size > 0) {
         ret->system_records[SR_SYSTEM_USERS].packed = sr_buf_bytes(&staged->users);
+    }
+    if (staged->dictionaries.size > ret->system_records[SR_SYSTEM_DICTIONARIES].packed.size) {
+        ret->system_records[SR_SYSTEM_DICTIONARIES].packed = sr_buf_bytes(&staged->dictionaries);
     }
     struct sr_bytes *policy = &ret->system_records[SR_SYSTEM_POLICY].packed;
     if (staged->options.newest_policy.size > 0) {

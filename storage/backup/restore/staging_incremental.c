@@ -206,6 +206,12 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         sr_buf_append(&staged->next_users, header.users_record.data, header.users_record.size);
         sr_buf_clear(&staged->next_policy);
         sr_buf_append(&staged->next_policy, header.policy_record.data, header.policy_record.size);
+        /* This state only grows. A restore that stops within the archive needs it too. */
+        if (header.dictionaries.size > staged->dictionaries.size) {
+            sr_buf_clear(&staged->dictionaries);
+            sr_buf_append(&staged->dictionaries, header.dictionaries.data,
+                          header.dictionaries.size);
+        }
         break;
     case SR_SNAPSHOT_AUDIT:
         SR_TRY(put_audit(staged, chunk->data, err));

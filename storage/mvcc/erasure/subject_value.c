@@ -61,8 +61,13 @@ int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *va
 int sr_view_decompress(struct sr_view *view, const struct sr_version *version,
                        struct sr_bytes frame, struct sr_buf *out, struct sr_err *err)
 {
-    return check_decoded(view,
-                         sr_decompress(&view->decompressor, frame, version->plain_size, out, err));
+    /* What apply sees must not depend on when this member last published. */
+    const struct sr_system_record *record =
+        view == view->store->writer ? view->store->system_records[SR_SYSTEM_DICTIONARIES]
+                                    : view->dictionaries;
+    return check_decoded(view, sr_decompress(&view->decompressor,
+                                             record != NULL ? record->dictionaries : NULL, frame,
+                                             version->plain_size, out, err));
 }
 
 static int read_decrypted(struct sr_view *view, struct sr_bytes key,

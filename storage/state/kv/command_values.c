@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "storage/state/kv/range.h"
+#include "storage/state/policy/dictionaries.h"
 
 struct walk {
     sr_value_visitor *visit;
@@ -63,17 +64,21 @@ enum sr_api_error sr_command_visit_values(const Strongroom__Command *command,
 /* ---- Compressing ---- */
 
 struct sr_command_compressor {
+    struct sr_store *store;
     struct sr_compressor zstd;
     /* Of the command being compressed. */
     struct sr_arena frames;
     struct sr_buf plain_sizes;
+    const struct sr_policy *policy;
+    struct sr_system_record *dictionaries; /* a reference, or NULL */
     size_t min_bytes;
     bool has_frames;
 };
 
-struct sr_command_compressor *sr_command_compressor_new(void)
+struct sr_command_compressor *sr_command_compressor_new(struct sr_store *store)
 {
     struct sr_command_compressor *compressor = sr_zalloc(sizeof(*compressor));
+    compressor->store = store;
     sr_arena_init(&compressor->frames, (size_t)SR_UNPACK_BYTES_MAX);
     return compressor;
 }
@@ -92,17 +97,22 @@ static enum sr_api_error compress_value(void *arg, struct sr_bytes key, Protobuf
                                         bool is_put)
 {
     struct sr_command_compressor *compressor = arg;
-    (void)key;
     if (!is_put) {
         return SR_API_NONE;
     }
     size_t capacity = value->len - value->len / 8;
     ProtobufCBinaryData frame = {0};
-    if (value->len >= compressor->min_bytes) {
+    struct sr_dictionary *dictionary = NULL;
+    if (value->len >= SR_DICTIONARY_VALUE_BYTES_MIN &&
+        value->len <= SR_DICTIONARY_VALUE_BYTES_MAX) {
+        dictionary = sr_dictionary_for_key(compressor->dictionaries, compressor->policy, key);
+    }
+    if (dictionary != NULL || (compressor->min_bytes > 0 && value->len >= compressor->min_bytes)) {
         frame.data = sr_arena_alloc(&compressor->frames, capacity);
     }
     if (frame.data != NULL) {
-        frame.len = sr_compress(&compressor->zstd, sr_bytes_from(*value), frame.data, capacity);
+        frame.len =
+            sr_compress(&compressor->zstd, dictionary, sr_bytes_from(*value), frame.data, capacity);
     }
     sr_buf_append_u32(&compressor->plain_sizes, frame.len > 0 ? (uint32_t)value->len : 0);
     if (frame.len > 0) {
@@ -113,16 +123,22 @@ static enum sr_api_error compress_value(void *arg, struct sr_bytes key, Protobuf
 }
 
 void sr_command_compress(struct sr_command_compressor *compressor, Strongroom__Command *command,
-                         size_t min_bytes)
+                         const struct sr_policy *policy, size_t min_bytes)
 {
-    if (min_bytes == 0) {
+    if (policy->storage.dictionaries_count > 0) {
+        /* These are committed, so they precede @command in the log. */
+        compressor->dictionaries =
+            sr_system_record_published(compressor->store, SR_SYSTEM_DICTIONARIES);
+    } else if (min_bytes == 0) {
         return;
     }
+    compressor->policy = policy;
     sr_arena_reset(&compressor->frames);
     sr_buf_clear(&compressor->plain_sizes);
     compressor->min_bytes = min_bytes;
     compressor->has_frames = false;
     (void)sr_command_visit_values(command, compress_value, compressor);
+    sr_system_record_unref(SR_TAKE(compressor->dictionaries));
     if (compressor->has_frames) {
         command->plain_sizes =
             (ProtobufCBinaryData){compressor->plain_sizes.size, compressor->plain_sizes.data};

@@ -26,13 +26,16 @@ enum sr_api_error sr_command_visit_values(const Strongroom__Command *command,
 /* ---- A proposing thread ---- */
 
 struct sr_command_compressor;
+struct sr_policy;
+struct sr_store;
 
-struct sr_command_compressor *sr_command_compressor_new(void);
-void sr_command_compressor_free(struct sr_command_compressor *compressor); /* accepts NULL */
-/* Compresses each value that @command puts, if it has at least @min_bytes and shrinks by an eighth.
- * The new values are valid until the next call. @min_bytes 0: compresses nothing. */
+struct sr_command_compressor *sr_command_compressor_new(struct sr_store *store); /* borrowed */
+void sr_command_compressor_free(struct sr_command_compressor *compressor);       /* accepts NULL */
+/* Compresses each value that @command puts, if it shrinks by an eighth, and either @policy names a
+ * dictionary for it or it has at least @min_bytes (0: never). The new values are valid until the
+ * next call. */
 void sr_command_compress(struct sr_command_compressor *compressor, Strongroom__Command *command,
-                         size_t min_bytes);
+                         const struct sr_policy *policy, size_t min_bytes);
 
 /* ---- The apply thread ---- */
 

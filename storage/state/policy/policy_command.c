@@ -19,10 +19,16 @@
 #include "storage/state/backup/catalog.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/kv/response.h"
+#include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_effects.h"
 
 /* In PolicyChangeResponse. BackupAdoptResponse has the same pending_id. */
-enum { RESPONSE_VERSION = 2, RESPONSE_PENDING_ID = 3, RESPONSE_CHANGED = 4 };
+enum {
+    RESPONSE_VERSION = 2,
+    RESPONSE_PENDING_ID = 3,
+    RESPONSE_CHANGED = 4,
+    RESPONSE_DICTIONARY_VERSION = 5
+};
 /* Each value in an audit entry is truncated to this. */
 #define AUDITED_VALUE_BYTES 480
 
@@ -39,7 +45,8 @@ struct step {
     struct sr_policy policy; /* the one that is requested or carried out, and its settings */
     struct sr_policy_settings settings;
     char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
-    uint64_t pending_id; /* these two are for the response */
+    uint64_t pending_id; /* these three are for the response */
+    uint32_t dictionary_version;
     bool is_changed;
     enum sr_api_error error;
     int status; /* of the audit entries that describe_difference adds */
@@ -422,6 +429,22 @@ static void apply_revocations(struct step *step, const Strongroom__V1__Revocatio
     step->store->apply_context->audit.skip_entry = count == old_count;
 }
 
+/* This does not wait, because only the policy puts a dictionary to use. */
+static int add_dictionary(struct step *step, const Strongroom__V1__AddDictionaryRequest *request)
+{
+    struct sr_dictionary_outcome outcome;
+    SR_TRY(sr_dictionary_add(step->store, request, &outcome, step->err));
+    step->error = outcome.error;
+    step->dictionary_version = outcome.version;
+    step->is_changed = outcome.is_new;
+    struct sr_audit_description *description = name_entry(step, "policy.add_dictionary");
+    sr_audit_detail_text(description, "name", request->name);
+    sr_audit_detail(description, "version", "%" PRIu32, outcome.version);
+    sr_audit_detail(description, "id", "%" PRIu32,
+                    sr_dictionary_id(sr_bytes_from(request->content)));
+    return SR_OK;
+}
+
 static void request_adoption(struct step *step, const Strongroom__BackupAdopt *adopt)
 {
     for (size_t i = 0; i < step->next.n_pending; i++) {
@@ -481,6 +504,8 @@ static int dispatch(struct step *step)
         return apply_policy(step, change->apply);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         return apply_elapse(step, change->elapse);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY) {
+        return add_dictionary(step, change->add_dictionary);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE) {
         apply_revocations(step, change->revoke);
     } else { /* the two cases share one member of the union */
@@ -502,6 +527,8 @@ static void respond(const struct step *step, struct sr_reply *reply)
                        (int64_t)step->pending_id);
     sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_CHANGED),
                        is_policy && step->is_changed);
+    sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_DICTIONARY_VERSION),
+                       step->dictionary_version);
 }
 
 static void step_close(struct step *step)

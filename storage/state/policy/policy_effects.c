@@ -10,6 +10,7 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/auth/users_state.h"
 #include "storage/state/cluster/membership.h"
+#include "storage/state/policy/dictionaries.h"
 
 /* Offsets in PolicyChange.random. */
 enum { RANDOM_SALT = 0, RANDOM_EPOCH_KEY = 32, RANDOM_LINEAGE = 64, RANDOM_PART_BYTES = 32 };
@@ -57,6 +58,9 @@ enum sr_api_error sr_policy_check_effects(struct sr_store *store, const struct s
             !sr_policy_lists(to->erasure.subjects, to->erasure.subjects_count, text)) {
             error = SR_API_POLICY_DROPS_SUBJECTS;
         }
+    }
+    if (!sr_dictionaries_exist(store, from, to)) {
+        return SR_API_DICTIONARY_MISSING;
     }
     return error != SR_API_NONE || allows_members(store, to) ? error
                                                              : SR_API_POLICY_EXCLUDES_MEMBER;

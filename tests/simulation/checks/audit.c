@@ -6,9 +6,11 @@
 
 #include "base/alloc.h"
 #include "node/cluster/audit.h"
+#include "proto/message.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/policy/diff.h"
 #include "storage/state/policy/policy_state.h"
+#include "tests/dictionary.h"
 #include "tests/simulation/world.h"
 
 #define AUDITED_KEY 0 /* reads of this register are audited in some runs */
@@ -21,6 +23,12 @@ void audit_init(struct world *world)
     world->config.policy.audit.read_prefixes = reads;
     world->config.policy.audit.read_prefixes_count =
         world->config.policy.audit.enabled && world_chance(world, 3);
+    /* Half of the audited runs also compress the registers with a dictionary. */
+    static char keys[] = "r";
+    static struct sr_dictionary_rule rule = {.keys = keys, .name = keys, .version = 1};
+    world->config.policy.storage.dictionaries = &rule;
+    world->config.policy.storage.dictionaries_count =
+        world->config.policy.audit.enabled && world->options.seed % 2 == 1;
 }
 
 uint64_t audit_next(const struct world *world)
@@ -29,6 +37,7 @@ uint64_t audit_next(const struct world *world)
     bool is_missing = policy->audit.enabled
                           ? world->audit.enabled_ns == 0
                           : policy->erasure.subjects_count > 0 && world->model.key_epoch == 0;
+    is_missing |= policy->storage.dictionaries_count > 0 && !world->model.has_dictionary;
     return is_missing ? world->audit.at_ns : WORLD_NEVER;
 }
 
@@ -50,6 +59,13 @@ void audit_step(struct world *world)
     sr_policy_settings_open(&settings, &world->config.policy);
     change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT;
     change.init = &settings.request;
+    Strongroom__V1__AddDictionaryRequest dictionary = STRONGROOM__V1__ADD_DICTIONARY_REQUEST__INIT;
+    if (world->audit.enabled_ns != 0) {
+        dictionary.name = world->config.policy.storage.dictionaries->name;
+        dictionary.content = sr_binary_from(test_dictionary());
+        change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY;
+        change.add_dictionary = &dictionary;
+    }
     change.random = (ProtobufCBinaryData){sizeof(random), random};
     command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
     command.policy = &change;

@@ -23,7 +23,8 @@ struct audit {
 /* Decides whether this run is audited, and sets world->config accordingly. */
 void audit_init(struct world *world);
 uint64_t audit_next(const struct world *world);
-/* Proposes the policy until it is in the log, as node/cluster/audit.c does. */
+/* Proposes the policy until it is in the log, as node/cluster/audit.c does, and then its
+ * dictionary. */
 void audit_step(struct world *world);
 /* Checks the audit logs at the end of a run, after the members have converged. */
 void audit_check(struct world *world);

@@ -3,6 +3,7 @@
  * Implements the reference model as simply as possible, with lists and linear search.
  */
 #include "tests/simulation/checks/model.h"
+#include "tests/dictionary.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -226,7 +227,9 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         change_erasure(model, command->erasure);
         break;
-    case STRONGROOM__COMMAND__OPERATION_POLICY: /* the initial one */
+    case STRONGROOM__COMMAND__OPERATION_POLICY: /* the initial one, and then its dictionary */
+        model->has_dictionary |=
+            command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY;
         model->key_epoch +=
             model->key_epoch == 0 && world->config.policy.erasure.subjects_count > 0;
         if (world->config.policy.audit.enabled && world->audit.enabled_ns == 0) {
@@ -278,12 +281,17 @@ static enum sr_api_error decompress(void *arg, struct sr_bytes key, ProtobufCBin
     if (size > 0) {
         struct sr_decompressor decompressor = {0};
         struct sr_buf plain = {0};
-        sr_check(sr_decompress(&decompressor, sr_bytes_from(*value), size, &plain, NULL) == SR_OK);
+        struct sr_dictionaries *dictionaries = sr_dictionaries_new(1);
+        dictionaries->list[0].content = test_dictionary();
+        dictionaries->list[0].id = sr_dictionary_id(test_dictionary());
+        sr_check(sr_decompress(&decompressor, dictionaries, sr_bytes_from(*value), size, &plain,
+                               NULL) == SR_OK);
         free(value->data); /* protobuf-c uses malloc */
         *value = (ProtobufCBinaryData){size, malloc(size)};
         sr_check(value->data != NULL);
         memcpy(value->data, plain.data, size);
         sr_buf_close(&plain);
+        sr_dictionaries_free(dictionaries);
         sr_decompressor_close(&decompressor);
     }
     return SR_API_NONE;

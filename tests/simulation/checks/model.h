@@ -47,6 +47,7 @@ struct model {
     struct model_table leases; /* number 0: it has ended */
     struct model_table requests;
     uint32_t key_epoch;
+    bool has_dictionary;
     struct model_table erased; /* the number of the subject of each erasure, in order */
 };
 

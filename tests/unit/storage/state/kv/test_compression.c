@@ -5,9 +5,12 @@
  */
 #include "proto/watch.pb-c.h"
 #include "storage/encryption/aead.h"
+#include "storage/snapshot/incremental_format.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/watch/events.h"
+#include "tests/dictionary.h"
+#include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
 enum { MIN_BYTES = 256, TEXT_BYTES = 5000 };
@@ -23,8 +26,10 @@ static char *text(char last)
 /* Returns @command as a node would propose it. */
 static const Strongroom__Command *encoded(struct fixture *fixture, Strongroom__Command *command)
 {
-    struct sr_command_compressor *compressor = sr_command_compressor_new();
-    sr_command_compress(compressor, command, MIN_BYTES);
+    struct sr_command_compressor *compressor = sr_command_compressor_new(fixture->store);
+    SR_AUTO(sr_policy_cache_close) struct sr_policy_cache cache = {0};
+    sr_policy_cache_refresh(&cache, fixture->store);
+    sr_command_compress(compressor, command, &cache.policy, MIN_BYTES);
     const Strongroom__Command *copy = encrypted(fixture, command);
     sr_command_compressor_free(compressor);
     return copy;
@@ -164,9 +169,9 @@ static void test_a_frame_does_not_depend_on_earlier_values(void **state)
     (void)state;
     sr_random_bytes(secret, 1000);
     struct sr_bytes value = {(const uint8_t *)secret, TEXT_BYTES};
-    size_t size = sr_compress(&compressor, value, frames[0], TEXT_BYTES);
+    size_t size = sr_compress(&compressor, NULL, value, frames[0], TEXT_BYTES);
     assert_true(size > 1000);
-    assert_int_equal(sr_compress(&compressor, value, frames[1], TEXT_BYTES), size);
+    assert_int_equal(sr_compress(&compressor, NULL, value, frames[1], TEXT_BYTES), size);
     assert_memory_equal(frames[0], frames[1], size);
     sr_compressor_close(&compressor);
 }
@@ -243,6 +248,126 @@ static void test_an_invalid_frame_does_not_fail_the_store(void **state)
     }
 }
 
+/* ---- Dictionaries ---- */
+
+#define NO_GRACE "erasure.grace_period=0 "
+#define RULE(version)                                                                              \
+    "storage.dictionaries[0].keys=p storage.dictionaries[0].name=fhir "                            \
+    "storage.dictionaries[0].version=" #version
+
+/* Adds the test dictionary with another @id, padded to @size bytes. */
+static Strongroom__Command *add_dictionary(const char *name, uint32_t id, size_t size)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY);
+    Strongroom__V1__AddDictionaryRequest *request = commands_alloc(sizeof(*request));
+    strongroom__v1__add_dictionary_request__init(request);
+    request->name = sr_unconst(name);
+    request->content = (ProtobufCBinaryData){size, memset(commands_alloc(size), 0, size)};
+    memcpy(request->content.data, test_dictionary().data, test_dictionary().size);
+    sr_put_u32(request->content.data + 4, id);
+    command->policy->add_dictionary = request;
+    return command;
+}
+
+/* Returns whether a dictionary has compressed the record. */
+static bool put_record(struct fixture *fixture, const char *key)
+{
+    applied(fixture, encoded(fixture, put_text(key, TEST_RECORD)));
+    assert_value(get(fixture, key), TEST_RECORD);
+    return version_of(fixture, key).value_size < sizeof(TEST_RECORD) / 2;
+}
+
+static void test_every_reader_has_the_dictionary(void **state)
+{
+    applied(*state, policy_init(RULE(1)));
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    assert_true(put_record(*state, "p/1/record"));
+    test_every_reader_gets_the_clients_bytes(state);
+}
+
+static void test_no_policy_makes_a_value_unreadable(void **state)
+{
+    applied(*state, policy_init(NO_GRACE RULE(1)));
+    assert_false(put_record(*state, "p0"));
+    applied(*state, policy_apply("ada", NO_GRACE RULE(1) " client.share_percent=50"));
+    apply_fails(*state, policy_apply("ada", NO_GRACE RULE(2)), SR_API_DICTIONARY_MISSING);
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    assert_true(put_record(*state, "p1"));
+    assert_false(put_record(*state, "other"));
+    applied(*state, add_dictionary("fhir", 2, 2048));
+    applied(*state, policy_apply("ada", NO_GRACE RULE(2)));
+    assert_true(put_record(*state, "p2"));
+    applied(*state, policy_apply("ada", NO_GRACE));
+    assert_false(put_record(*state, "p3"));
+    fixture_flush(*state);
+    fixture_reopen(*state);
+    assert_value(get(*state, "p1"), TEST_RECORD);
+    assert_value(get(*state, "p2"), TEST_RECORD);
+}
+
+static void test_only_removing_a_dictionary_from_the_policy_does_not_wait(void **state)
+{
+    applied(*state, policy_init(RULE(1)));
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    applied(*state, policy_apply("ada", ""));
+    assert_false(put_record(*state, "p"));
+    applied(*state, policy_apply("ada", RULE(1)));
+    assert_false(put_record(*state, "p"));
+}
+
+static void test_a_dictionary_follows_an_incompressible_value(void **state)
+{
+    applied(*state, policy_init(RULE(1)));
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    Etcdserverpb__PutRequest *random = put_request("k", text('a'));
+    sr_random_bytes(random->value.data, TEXT_BYTES);
+    Etcdserverpb__TxnRequest *request = then(txn_request(), op_put(random));
+    applied(*state, encoded(*state, txn(then(request, op_put(put_request("p", TEST_RECORD))))));
+    assert_true(version_of(*state, "p").value_size < sizeof(TEST_RECORD) / 2);
+}
+
+static void test_dictionaries_are_validated_and_limited(void **state)
+{
+    const size_t size = SR_DICTIONARY_BYTES_MAX;
+    applied(*state, policy_init(""));
+    apply_fails(*state, add_dictionary("Fhir", 1, size), SR_API_DICTIONARY_NAME);
+    apply_fails(*state, add_dictionary("fhir", 0, size), SR_API_DICTIONARY_INVALID);
+    apply_fails(*state, add_dictionary("fhir", 1, size + 1), SR_API_DICTIONARY_INVALID);
+    for (uint32_t id = 1; id <= SR_DICTIONARIES_BYTES_MAX / size; id++) {
+        applied(*state, add_dictionary("fhir", id, size));
+    }
+    applied(*state, add_dictionary("fhir", 1, size));
+    apply_fails(*state, add_dictionary("fhir", 1, 1024), SR_API_DICTIONARY_EXISTS);
+    apply_fails(*state, add_dictionary("fhir", 99, 1024), SR_API_DICTIONARIES_FULL);
+    fixture_flush(*state);
+    fixture_reopen(*state);
+}
+
+static void test_only_one_incremental_backup_has_a_new_dictionary(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, policy_init(""));
+    int64_t added = applied(fixture, put_text("k", ""));
+    applied(fixture, add_dictionary("fhir", 1, 1024));
+    for (int64_t since = added; since <= added + 1; since++) {
+        struct sr_incremental_reader *reader = NULL;
+        struct sr_snapshot_chunk chunk;
+        struct sr_incremental_header header;
+        struct sr_err err = {0};
+        applied(fixture, put_text("k", ""));
+        fixture_flush(fixture);
+        fixture_ok(sr_incremental_reader_open(fixture->store,
+                                              (struct sr_incremental_bounds){.since = since},
+                                              &reader, &err),
+                   &err);
+        fixture_ok(sr_incremental_reader_next(reader, &chunk, &err), &err);
+        fixture_ok(sr_incremental_header_unpack(chunk.data, &header, &err), &err);
+        assert_int_equal(header.dictionaries.size > 0, since == added);
+        sr_incremental_reader_close(reader);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +380,12 @@ int main(void)
         subjects_test(test_limits_count_the_plain_size),
         subjects_test(test_invalid_sizes_are_rejected),
         subjects_test(test_an_invalid_frame_does_not_fail_the_store),
+        subjects_test(test_every_reader_has_the_dictionary),
+        subjects_test(test_no_policy_makes_a_value_unreadable),
+        subjects_test(test_only_removing_a_dictionary_from_the_policy_does_not_wait),
+        subjects_test(test_a_dictionary_follows_an_incompressible_value),
+        subjects_test(test_dictionaries_are_validated_and_limited),
+        subjects_test(test_only_one_incremental_backup_has_a_new_dictionary),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
