@@ -14,10 +14,6 @@
 #include "node/backup/prefix.h"
 #include "storage/state/history/time_search.h"
 
-/* Incremental backups are many, so only those near the chain's end are listed. The names in a
- * block differ in the last three of the sequence's ten digits. */
-#define BLOCK_SEQUENCES 1000
-
 static int keep_newest(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct sr_object_parts *newest = arg;
@@ -38,10 +34,9 @@ static int find_newer(struct sr_target *target, struct sr_object_parts *newest, 
     if (newest->kind == SR_ARCHIVE_FULL) {
         return sr_target_list(target, prefix, keep_newest, newest, err);
     }
-    size_t length = strlen(prefix);
-    uint64_t first = newest->sequence / BLOCK_SEQUENCES;
+    uint64_t first = newest->sequence / SR_BLOCK_SEQUENCES;
     for (uint64_t block = first; block <= first + 1; block++) {
-        (void)snprintf(prefix + length, sizeof(prefix) - length, "%07" PRIu64, block);
+        sr_object_block_prefix(newest->cluster_id, block, prefix);
         SR_TRY(sr_target_list(target, prefix, keep_newest, newest, err));
     }
     return SR_OK;

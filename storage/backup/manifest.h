@@ -48,6 +48,11 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
 /* The prefix to list: CLUSTERID16HEX/full/ or CLUSTERID16HEX/incremental/. */
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                       char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
+/* The prefix of the incremental backups whose sequence / SR_BLOCK_SEQUENCES is @block. There are
+ * hundreds of thousands in all, so routine tasks list only some blocks. */
+#define SR_BLOCK_SEQUENCES 1000
+void sr_object_block_prefix(uint64_t cluster_id, uint64_t block,
+                            char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
 /* CLUSTERID16HEX/restore-tests/SEQUENCE10.srp */
 void sr_test_result_name(uint64_t cluster_id, uint64_t sequence,
                          char ret_name[SR_OBJECT_NAME_BYTES_MAX]);

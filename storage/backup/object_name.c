@@ -16,6 +16,13 @@ void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                    sr_archive_kind_text(kind));
 }
 
+void sr_object_block_prefix(uint64_t cluster_id, uint64_t block,
+                            char ret_prefix[SR_OBJECT_NAME_BYTES_MAX])
+{
+    (void)snprintf(ret_prefix, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/incremental/%07" PRIu64,
+                   cluster_id, block);
+}
+
 /* Write @number with at least @min_digits digits. Returns the end of them. */
 static char *put_number(char *at, uint64_t number, unsigned base, size_t min_digits)
 {

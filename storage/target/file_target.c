@@ -423,7 +423,7 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Whether a name below directory @name ("a/b/") can begin with @prefix. */
+/* Whether @name, or a name below it, can begin with @prefix. */
 static bool may_match(const char *name, const char *prefix)
 {
     size_t name_size = strlen(name);
@@ -436,10 +436,12 @@ static void classify_entry(DIR *dir, const struct dirent *entry, const char *par
                            struct sr_file_names *dirs)
 {
     char name[SR_TARGET_NAME_MAX + 1];
-    struct stat info;
+    /* Most file systems report the type, which saves a call for each of many files. */
+    struct stat info = {.st_mode = DTTOIF(entry->d_type)};
     int size = snprintf(name, sizeof(name), "%s%s", parent, entry->d_name);
-    if (size >= SR_TARGET_NAME_MAX || !sr_target_name_is_valid(name) ||
-        fstatat(dirfd(dir), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
+    if (size >= SR_TARGET_NAME_MAX || !may_match(name, prefix) || !sr_target_name_is_valid(name) ||
+        (entry->d_type == DT_UNKNOWN &&
+         fstatat(dirfd(dir), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) != 0)) {
         return;
     }
     if (S_ISREG(info.st_mode) && strncmp(name, prefix, strlen(prefix)) == 0) {

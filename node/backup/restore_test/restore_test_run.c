@@ -118,12 +118,16 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
     const struct sr_restore_tests_options *options = &tests->options;
     SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     SR_TRY(sr_store_backup_secret(options->store, &secret, err));
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
     struct sr_restore_test_options test_options = {
         .target = job->target,
         .cluster_id = job->prefix_id,
         .target_name = job->config->name,
         .public_key = catalog->public_key.data,
         .sequence = entry->sequence,
+        .oldest_incremental = chain != NULL ? chain->oldest_sequence : 0,
+        .last_incremental = chain != NULL ? chain->last_sequence : 0,
         .archive_id = entry->archive_id.data,
         .manifest_sha256 = entry->manifest_sha256.data,
         .keys = {.secret = secret},

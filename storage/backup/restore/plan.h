@@ -53,6 +53,10 @@ struct sr_restore_options {
     uint64_t time_ms;             /* no later than the state at this time */
     int64_t revision_min;         /* this revision is known to be backed up; less is stale */
     uint64_t sequence;            /* start with this full backup */
+    /* With cluster_id and sequence: the range of incremental sequences in the catalog, so that
+     * those long before the full backup are not listed. 0: list all. */
+    uint64_t oldest_incremental;
+    uint64_t last_incremental;
     bool salvage;
     const struct sr_plan_exclusion *excluded; /* with salvage: treated as if they were not there */
     size_t excluded_count;

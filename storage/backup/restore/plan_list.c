@@ -58,6 +58,38 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
     return SR_OK;
 }
 
+/* Lists the full backups, and then blocks of incremental ones from the newest, until an entire
+ * block precedes the requested full backup. */
+static int list_recent(struct sr_planner *planner, struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    size_t count = 0;
+    int64_t base = INT64_MAX;
+    sr_object_prefix(options->cluster_id, SR_ARCHIVE_FULL, prefix);
+    SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
+    const struct sr_object_parts *list = listed(planner, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].sequence == options->sequence && list[i].revision < base) {
+            base = list[i].revision;
+        }
+    }
+    uint64_t last = options->last_incremental / SR_BLOCK_SEQUENCES;
+    uint64_t block = last + 2; /* the target may be ahead of the catalog */
+    bool is_older = false;
+    while (!is_older && block > options->oldest_incremental / SR_BLOCK_SEQUENCES) {
+        size_t first = count;
+        sr_object_block_prefix(options->cluster_id, --block, prefix);
+        SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
+        list = listed(planner, &count);
+        is_older = block < last && count > first;
+        for (size_t i = first; i < count; i++) {
+            is_older &= list[i].revision < base;
+        }
+    }
+    return SR_OK;
+}
+
 /* Sort by cluster and kind. Incremental backups come first, by revision; then full ones, by
  * sequence. */
 static int by_cluster_and_kind(const void *a, const void *b)
@@ -260,7 +292,9 @@ int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
     if (planner->options->cluster_id != 0) {
         snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planner->options->cluster_id);
     }
-    SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
+    SR_TRY(planner->options->oldest_incremental != 0
+               ? list_recent(planner, err)
+               : sr_target_list(planner->target, prefix, add_name, planner, err));
     struct sr_object_parts *list = listed(planner, &count);
     if (count > 0) {
         qsort(list, count, sizeof(*list), by_cluster_and_kind);

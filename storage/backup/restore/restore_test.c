@@ -169,7 +169,9 @@ static int plan_once(struct test_run *test_run, struct sr_err *err)
                                               .signed_by = options->fingerprint,
                                               .public_key = options->public_key,
                                               .target = options->target_name,
-                                              .sequence = options->sequence};
+                                              .sequence = options->sequence,
+                                              .oldest_incremental = options->oldest_incremental,
+                                              .last_incremental = options->last_incremental};
     report_progress(test_run, "listing backups", 0, 0);
     sr_plan_free(test_run->plan);
     test_run->plan = NULL;

@@ -31,6 +31,8 @@ struct sr_restore_test_options {
     uint64_t sequence;
     const uint8_t *archive_id;
     const uint8_t *manifest_sha256; /* of its manifest's file */
+    uint64_t oldest_incremental;    /* optional, as in sr_restore_options */
+    uint64_t last_incremental;
     struct sr_archive_keyring keys; /* to decrypt the archives */
     struct sr_subject_source subjects;
 

@@ -18,6 +18,7 @@
 #include "storage/target/target.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"
+#include "tests/wrap.h"
 
 static char dir[TEST_PATH_BYTES];
 static char url[64];
@@ -181,6 +182,27 @@ static int collect(void *arg, const struct sr_target_object *object, struct sr_e
     (void)error;
     strcat(strcat(arg, object->name), " ");
     return strcmp(object->name, "stop") == 0 ? SR_LIMIT : SR_OK;
+}
+
+static unsigned stat_calls;
+
+WRAP(int, fstatat, (int fd, const char *name, struct stat *info, int flags))
+{
+    stat_calls++;
+    return __real_fstatat(fd, name, info, flags);
+}
+
+static void test_a_list_does_not_examine_other_files(void **state)
+{
+    (void)state;
+    char listed[256] = "";
+    for (char name[] = "d/a"; name[2] <= 'j'; name[2]++) {
+        assert_int_equal(put(name, name, false), SR_OK);
+    }
+    stat_calls = 0;
+    assert_int_equal(sr_target_list(target, "d/c", collect, listed, &err), SR_OK);
+    assert_string_equal(listed, "d/c ");
+    assert_in_range(stat_calls, 1, 3);
 }
 
 static void test_list(void **state)
@@ -444,6 +466,7 @@ int main(void)
         WITH_TARGET(test_abort_and_clean),
         WITH_TARGET(test_ranges),
         WITH_TARGET(test_list),
+        WITH_TARGET(test_a_list_does_not_examine_other_files),
         WITH_TARGET(test_remove),
         WITH_TARGET(test_symbolic_links_are_not_followed),
         WITH_TARGET(test_probe),

@@ -126,6 +126,33 @@ static void test_a_specific_full_backup(void **state)
     world_close(world);
 }
 
+static void test_a_restore_test_lists_only_recent_incremental_backups(void **state)
+{
+    struct world *world = backup_world();
+    struct sr_restore_options options = {.cluster_id = FIXTURE_CLUSTER,
+                                         .sequence = 1,
+                                         .oldest_incremental = 1,
+                                         .last_incremental = 5500};
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    (void)state;
+    /* Empty blocks do not end the listing. */
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
+    assert_true(plan->step_count > 1);
+    assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
+    sr_plan_free(plan);
+
+    for (uint64_t sequence = 1500; sequence <= 5500; sequence += 1000) {
+        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, sequence, 1, SR_OBJECT_MANIFEST,
+                       name);
+        uploaded_write(world, name, "old", 3);
+    }
+    options.sequence = 2;
+    plan = uploaded_plan_ok(world, &options);
+    assert_int_equal(plan->clusters[0].incrementals, 2);
+    sr_plan_free(plan);
+    world_close(world);
+}
+
 static void test_no_backups(void **state)
 {
     struct world *world = world_open(DAY);
@@ -622,6 +649,7 @@ int main(void)
         cmocka_unit_test(test_every_revision_has_a_plan),
         cmocka_unit_test(test_every_time_has_a_plan),
         cmocka_unit_test(test_a_specific_full_backup),
+        cmocka_unit_test(test_a_restore_test_lists_only_recent_incremental_backups),
         cmocka_unit_test(test_no_backups),
         cmocka_unit_test(test_several_clusters),
         cmocka_unit_test(test_signer_target_and_minimum_revision_are_checked),
