@@ -84,6 +84,11 @@
 #define SR_LEASE_WEIGHT_MAX 50000
 /* Leases that the leader expires per tick. The rest follow in later ticks. */
 #define SR_LEASES_EXPIRED_MAX 1000
+/* Timers that one search for expired leases may reschedule or drop, in a few milliseconds. After an
+ * election, those of all leases with the same TTL are due at once. */
+#define SR_LEASE_TIMERS_MAX 16384
+/* With more leases, LeaseLeases sorts them on its own thread. */
+#define SR_LEASES_LISTED_INLINE_MAX 4096
 /* Leases in one query to the leader, which must fit in one envelope. */
 #define SR_LEASE_QUERIES_MAX 8192
 /* Pending keepalives of one stream. At this limit, the node stops reading from the stream. */

@@ -7,9 +7,11 @@
 
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/worker.h"
 #include "proto/command.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/kv/response.h"
 #include "storage/state/lease/lease_read.h"
 
 static void propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
@@ -125,24 +127,71 @@ static void handle_lease_time_to_live(struct sr_api *api, struct sr_call *call,
 
 /* ---- LeaseLeases ---- */
 
-static void handle_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+enum { RESPONSE_LEASES = 2, STATUS_ID = 1 };
+
+struct list_worker {
+    struct api_worker worker;
+    struct sr_buf body; /* valid once the thread has exited */
+};
+
+static void pack_leases(struct sr_store *store, struct sr_buf *body)
 {
-    (void)message;
-    struct sr_store *store = api->env->store;
-    int64_t revision = sr_store_revision(store);
     size_t count = 0;
     SR_AUTO_PTR(sr_free) int64_t *ids = sr_leases_list(store, sr_clock_monotonic_ms(), &count);
-    Etcdserverpb__LeaseLeasesResponse response = ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT;
-    SR_AUTO_PTR(sr_free) Etcdserverpb__LeaseStatus *leases = sr_calloc(count + 1, sizeof(*leases));
-    response.leases = sr_calloc(count + 1, sizeof(*response.leases));
-    response.n_leases = count;
     for (size_t i = 0; i < count; i++) {
-        etcdserverpb__lease_status__init(&leases[i]);
-        leases[i].id = ids[i];
-        response.leases[i] = &leases[i];
+        size_t content = sr_response_begin(body, SR_RESPONSE_BYTES(RESPONSE_LEASES));
+        sr_response_number(body, SR_RESPONSE_NUMBER(STATUS_ID), ids[i]);
+        sr_response_end(body, content);
     }
-    api_reply(api, call, revision, &response.base);
-    sr_free(response.leases);
+}
+
+static void reply_leases(struct sr_api *api, struct sr_call *call, struct sr_buf *body)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    api_reply_with(api, call, sr_store_revision(api->env->store), info.term, body);
+}
+
+static void run_list(struct api_worker *worker)
+{
+    pack_leases(worker->store, &sr_container(worker, struct list_worker, worker)->body);
+}
+
+static void poll_list(struct sr_api *api, struct api_stream *stream)
+{
+    struct list_worker *task = sr_container(stream, struct list_worker, worker.stream);
+    struct sr_call *call = stream->call;
+    if (atomic_load(&task->worker.exited)) {
+        api_stream_cancel(api, stream);
+        reply_leases(api, call, &task->body);
+    }
+}
+
+static void free_list(struct api_worker *worker)
+{
+    struct list_worker *task = sr_container(worker, struct list_worker, worker);
+    sr_buf_close(&task->body);
+    sr_free(task);
+}
+
+static void handle_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_worker_kind kind = {
+        .stream = {.poll = poll_list, .free = api_worker_cancel},
+        .name = "sr-lease-list",
+        .run = run_list,
+        .free = free_list};
+    (void)message;
+    if (sr_lease_count(api->env->store) <= SR_LEASES_LISTED_INLINE_MAX) {
+        SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+        pack_leases(api->env->store, &body);
+        reply_leases(api, call, &body);
+        return;
+    }
+    struct list_worker *task = sr_zalloc(sizeof(*task));
+    if (!api_worker_start(api, &task->worker, call, &kind)) {
+        sr_free(task);
+    }
 }
 
 static const struct api_method methods[] = {

@@ -391,7 +391,9 @@ size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t 
     size_t count = 0;
     sr_check(retry_ms > 0);
     pthread_mutex_lock(&leases->mutex);
-    while (count < max && leases->timer_count > 0 && leases->heap[0].at_ms <= now_ms) {
+    for (size_t checked = 0; count < max && checked - count < SR_LEASE_TIMERS_MAX &&
+                             leases->timer_count > 0 && leases->heap[0].at_ms <= now_ms;
+         checked++) {
         count += check_heap_top(leases, now_ms, retry_ms, &out[count]);
     }
     pthread_mutex_unlock(&leases->mutex);

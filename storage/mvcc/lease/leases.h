@@ -82,7 +82,7 @@ uint64_t sr_lease_remaining_ms(struct sr_store *store, int64_t id, uint64_t now_
 uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms);
 /* Finds up to @max expired leases, which can then not be renewed until the next sr_leases_promote.
  * A lease that still exists after @retry_ms is returned again. Those beyond their owner's share are
- * returned later. */
+ * returned later, as are those behind more than SR_LEASE_TIMERS_MAX renewed or revoked ones. */
 size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
                               struct sr_lease *out, size_t max);
 /* Returns all lease IDs, ordered by expiry as known to this node. Free the result with sr_free. */

@@ -176,6 +176,25 @@ static void all_leases_are_listed(void **state)
     etcdserverpb__lease_leases_response__free_unpacked(response, NULL);
 }
 
+static void many_leases_are_listed_on_another_thread(void **state)
+{
+    struct world *world = *state;
+    enum { COUNT = SR_LEASES_LISTED_INLINE_MAX + 1 };
+    for (int64_t id = 1; id <= COUNT; id++) {
+        grant(world, -id, 100000 - id);
+    }
+    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
+    struct test_call *test = call(world, LEASES, &request.base);
+    expect_open(test);
+    await_response(world, test);
+    Etcdserverpb__LeaseLeasesResponse *response =
+        expect_reply(test, &etcdserverpb__lease_leases_response__descriptor);
+    assert_int_equal(response->n_leases, COUNT);
+    assert_true(response->leases[0]->id == -COUNT && response->header->raft_term > 0);
+    etcdserverpb__lease_leases_response__free_unpacked(response, NULL);
+    call_cancel(world, call(world, LEASES, &request.base));
+}
+
 /* ---- Renewals ---- */
 
 static struct test_call *renew(struct world *world, int64_t id)
@@ -322,6 +341,7 @@ int main(void)
         TEST(time_to_live_is_reported),
         TEST(many_keys_are_listed),
         TEST(all_leases_are_listed),
+        TEST(many_leases_are_listed_on_another_thread),
         TEST(renewal_responses_are_in_order),
         TEST(an_expired_lease_is_reported_once_it_is_deleted),
         TEST(a_stream_of_renewals_is_bounded),

@@ -259,9 +259,16 @@ static void handles_a_hundred_thousand_leases(void **state)
     assert_string_equal(keys_of(fixture, 7919, 10), "key of 1 ");
     sr_leases_promote(fixture->store, 1);
     for (int64_t i = 1; i <= COUNT; i++) {
-        assert_int_equal(sr_lease_renew(fixture->store, i * 7919, 1000), 60000);
+        assert_int_equal(sr_lease_renew(fixture->store, i * 7919, i == 1 ? 500 : 1000), 60000);
     }
-    assert_int_equal(sr_leases_find_expired(fixture->store, 60999, 1000, found, COUNT), 0);
+    /* All timers are due, but no call checks all of them. */
+    assert_int_equal(sr_leases_find_expired(fixture->store, 60001, 1, found, COUNT), 0);
+    size_t calls = 1;
+    while (calls < COUNT && sr_leases_find_expired(fixture->store, 60999, 1, found, COUNT) == 0) {
+        calls++;
+    }
+    assert_int_equal(calls, COUNT / SR_LEASE_TIMERS_MAX);
+    assert_int_equal(found[0].id, 7919);
     assert_int_equal(sr_leases_find_expired(fixture->store, 61000, 1000, found, COUNT + 1), COUNT);
     apply_many(fixture, COUNT, expire_one);
     assert_int_equal(sr_lease_count(fixture->store), 0);
