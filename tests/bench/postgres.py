@@ -57,7 +57,7 @@ class Postgres(Cluster):
     def __init__(self, *arguments, programs):
         super().__init__(*arguments)
         self.programs = programs or pathlib.Path(run("pg_config", "--bindir").strip())
-        # The server refuses to run as root.
+        # The server does not run as root.
         self.wrapper = ["unshare", "--map-user=65534", "--map-group=65534"] if os.geteuid() == 0 else []
         self.version()
 
