@@ -70,6 +70,8 @@ struct move {
     struct sr_backup_secret *secret;
     struct sr_audit_span span;
     struct sr_buf blocks;
+    struct sr_buf index;
+    uint8_t index_hash[SR_AUDIT_HASH_BYTES];
     uint64_t newest_ms;
 };
 
@@ -77,6 +79,7 @@ static void move_close(struct move *move)
 {
     sr_backup_secret_free(move->secret);
     sr_buf_wipe(&move->blocks);
+    sr_buf_wipe(&move->index);
 }
 
 /* Finds the last audit entry that is backed up at every target. SR_REJECTED: a target is missing
@@ -130,7 +133,8 @@ static int read_blocks(struct sr_view *view, uint64_t until, size_t bytes, struc
     return SR_OK;
 }
 
-/* Read the oldest blocks. SR_AGAIN: those up to the entry @until do not fill a segment. */
+/* Read and index the oldest blocks. SR_AGAIN: those up to the entry @until do not fill a segment.
+ */
 static int read_segment(struct sr_store *store, uint64_t until, struct move *move,
                         struct sr_err *err)
 {
@@ -138,11 +142,20 @@ static int read_segment(struct sr_store *store, uint64_t until, struct move *mov
         (size_t)sr_gauge_read(&sr_store_metrics(store)->audit_budget_bytes) / SEGMENT_DIVISOR;
     bytes = bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes;
     bytes = bytes > SEGMENT_BYTES_MAX ? SEGMENT_BYTES_MAX : bytes;
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
     struct sr_view *view = NULL;
     SR_TRY(sr_view_open(store, &view, err));
     int status = read_blocks(view, until, bytes, move, err);
     sr_view_close(view);
-    return sr_store_fail_if_corrupt(store, status, err);
+    SR_TRY(sr_store_fail_if_corrupt(store, status, err));
+    if (sr_store_audit_moved(store).head.number != move->span.base.number ||
+        state->epoch != sr_store_audit_epoch(store)) {
+        return sr_err_set(err, SR_AGAIN, "the audit state changed concurrently");
+    }
+    struct sr_reader previous = sr_reader_of(state->index_hash.data, state->index_hash.len);
+    sr_read_copy(&previous, move->index_hash, sizeof(move->index_hash));
+    return sr_audit_segment_index_build(sr_buf_bytes(&move->blocks), move->index_hash, &move->index,
+                                        err);
 }
 
 /* Encrypts the blocks under the name of @segment, and sets its size. */
@@ -164,7 +177,7 @@ static int encrypt_segment(const struct move *move, const struct sr_archive_keyr
     return SR_OK;
 }
 
-/* Upload the segment to the target at @index. Then download it, and verify and decrypt it. */
+/* Upload the segment and its index to the target at @index. Then download and verify each. */
 static int upload(struct sr_audit_mover *mover, unsigned index, const struct move *move,
                   struct sr_err *err)
 {
@@ -202,6 +215,12 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     sr_audit_segment_name(&segment, name);
     SR_TRY(sr_target_put_bytes(to->target, name, file.data, file.size, &options, err));
     SR_TRY(sr_object_get(to->target, name, fingerprint, &ring, &file, err));
+    sr_audit_segment_index_name(&segment, name);
+    sr_buf_clear(&file);
+    sr_buf_append(&file, move->index.data, move->index.size);
+    SR_TRY(sr_object_encrypt(name, &ring, move->catalog, &file, err));
+    SR_TRY(sr_target_put_bytes(to->target, name, file.data, file.size, &options, err));
+    SR_TRY(sr_object_get(to->target, name, fingerprint, &ring, &file, err));
     to->uploaded = segment;
     return SR_OK;
 }
@@ -215,6 +234,8 @@ static int propose(const struct sr_backup_context *context, const struct move *m
                                       err));
     moved.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};
     moved.newest_ms = move->newest_ms;
+    moved.index_hash =
+        (ProtobufCBinaryData){sizeof(move->index_hash), sr_unconst(move->index_hash)};
     Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(MOVE, move, &moved);
     enum sr_api_error error = context->env.audit(context->env.arg, &change);
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
@@ -305,6 +326,9 @@ int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint6
     int status = sr_target_list(target, name, add_expired, &expired, err);
     SR_TRY(status == SR_LIMIT ? SR_OK : status);
     for (size_t i = 0; i < expired.count; i++) {
+        sr_audit_segment_index_name(&expired.segments[i], name); /* first, or it could be left */
+        status = sr_target_remove(target, name, err);
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
         sr_audit_segment_name(&expired.segments[i], name);
         status = sr_target_remove(target, name, err);
         SR_TRY(status == SR_NOT_FOUND ? SR_OK : status); /* already deleted by another member */

@@ -1,3 +1,3 @@
 strongroom_library(sr_audit
-    SOURCES block.c describe.c export.c key_list.c checkpoint.c verify.c
+    SOURCES block.c describe.c export.c index.c key_list.c segment_index.c checkpoint.c verify.c
     LINK sr_encryption sr_proto)

@@ -182,6 +182,12 @@ int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_bloc
     return SR_OK;
 }
 
+bool sr_audit_entry_is_denial(const struct sr_audit_entry *entry)
+{
+    return !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok")) &&
+           !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("admitted"));
+}
+
 static uint64_t read_difference(struct sr_reader *reader)
 {
     uint64_t zigzag = sr_read_varint(reader);

@@ -112,6 +112,9 @@ int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_bloc
 /* Set @err to SR_CORRUPT, "at entry @number: @what". */
 int sr_audit_corrupt(struct sr_err *err, uint64_t number, const char *what);
 
+/* Whether the call of @entry was denied or failed. */
+bool sr_audit_entry_is_denial(const struct sr_audit_entry *entry);
+
 typedef void sr_audit_each(void *arg, const struct sr_audit_entry *entry);
 
 /* Calls @each for every entry of @block. SR_CORRUPT if one is malformed. */

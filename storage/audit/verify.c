@@ -90,7 +90,8 @@ static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 static int check_ends(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
                       struct sr_err *err)
 {
-    if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0) {
+    if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0 &&
+        !copy->is_partial) {
         return sr_audit_corrupt(
             err, copy->checkpoint.prune_record.base.number,
             "deleted: the log starts after this entry, but no entry records the pruning");
@@ -116,13 +117,18 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
 static int advance(const struct sr_audit_check *check, struct sr_audit_copy *copy,
                    const struct sr_audit_block *block, struct sr_err *err)
 {
-    if (!copy->has_gaps || block->first <= copy->at.number + 1) {
+    if (!(copy->has_gaps || copy->is_filtered) || block->first <= copy->at.number + 1) {
         return sr_audit_link_advance(&copy->at, block, err);
     }
     while (copy->anchor < check->anchor_count &&
            check->anchors[copy->anchor].link.number < block->first) {
         copy->anchor++;
     }
+    while (copy->link + 1 < copy->checkpoint.message->n_links &&
+           copy->checkpoint.links[copy->link].number < block->first) {
+        copy->link++;
+    }
+    copy->is_partial |= copy->is_filtered;
     copy->at = block->end;
     return SR_OK;
 }
@@ -163,7 +169,10 @@ int sr_audit_verify(const struct sr_audit_check *check, struct sr_err *err)
         qsort(check->anchors, check->anchor_count, sizeof(*check->anchors), by_number);
     }
     for (size_t i = 0; i < check->copy_count; i++) {
-        check->copies[i]->at = check->copies[i]->checkpoint.prune_record.base;
+        copy = check->copies[i];
+        copy->at = copy->checkpoint.prune_record.base;
+        copy->link = 0;
+        copy->is_partial = false;
     }
     while ((copy = slowest_copy(check)) != NULL) {
         if (step(check, copy, err) != SR_OK) {

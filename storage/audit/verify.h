@@ -15,6 +15,8 @@ struct sr_audit_copy {
     int (*next)(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err);
     bool is_current; /* it was fetched after the anchors, and must reach them all */
     bool has_gaps;   /* set by `next`: it may skip entries, and the caller then reports a failure */
+    bool is_filtered;        /* set by `next`: an index may have excluded blocks before this one */
+    bool is_partial;         /* an index has excluded blocks */
     struct sr_audit_link at; /* verified up to here */
     size_t link;             /* index of the next checkpoint link */
     size_t anchor;           /* index of the next anchor */

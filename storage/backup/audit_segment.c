@@ -13,6 +13,8 @@
 #include "storage/backup/subject_keys.h"
 
 #define LISTED_MAX ((size_t)8 * 1024 * 1024)
+/* Once excerpts take this much memory, the remaining segments are read in full. */
+#define EXCERPTS_BYTES_MAX ((size_t)1 << 30)
 
 void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_TARGET_NAME_MAX])
 {
@@ -21,6 +23,13 @@ void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_T
                                            "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 ".srl",
                    segment->prefix_id, segment->last, segment->last_hash, segment->after,
                    segment->after_hash, segment->size);
+}
+
+void sr_audit_segment_index_name(const struct sr_audit_segment *segment,
+                                 char out[SR_TARGET_NAME_MAX])
+{
+    sr_audit_segment_name(segment, out);
+    out[strlen(out) - 1] = 'i';
 }
 
 bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret)
@@ -102,9 +111,19 @@ static void follow_chain(struct sr_audit_segment_reader *reader, uint64_t after,
     reader->queue.size = kept * sizeof(*list);
 }
 
+static void drop_excerpts(struct sr_audit_segment_reader *reader)
+{
+    struct sr_buf *excerpts = (void *)reader->excerpts.data;
+    for (size_t i = 0; i < reader->excerpts.size / sizeof(*excerpts); i++) {
+        sr_buf_wipe(&excerpts[i]);
+    }
+    sr_buf_close(&reader->excerpts);
+}
+
 int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
                            const struct sr_audit_link *until, struct sr_err *err)
 {
+    drop_excerpts(reader);
     sr_buf_clear(&reader->queue);
     for (size_t i = 0; after < until->number && i < reader->target_count; i++) {
         SR_TRY(sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed,
@@ -119,11 +138,8 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
 /* ---- Reading ---- */
 
 /* Tries each key, and each target until one has an intact copy. */
-int sr_audit_segment_download(struct sr_audit_segment_reader *reader,
-                              const struct sr_audit_segment *segment, struct sr_err *err)
+static int download(struct sr_audit_segment_reader *reader, const char *name, struct sr_err *err)
 {
-    char name[SR_TARGET_NAME_MAX];
-    sr_audit_segment_name(segment, name);
     int status = sr_err_set(err, SR_CORRUPT, "deleted: %s no longer exists", name);
     for (size_t i = 0; status != SR_OK && i < reader->target_count; i++) {
         struct sr_err why = {0};
@@ -137,28 +153,79 @@ int sr_audit_segment_download(struct sr_audit_segment_reader *reader,
             status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);
         }
     }
+    return status;
+}
+
+int sr_audit_segments_filter(struct sr_audit_segment_reader *reader, uint64_t after,
+                             struct sr_bytes index_hash, struct sr_audit_filters filters,
+                             struct sr_err *err)
+{
+    const struct sr_audit_segment *list = (void *)reader->queue.data;
+    size_t count = reader->queue.size / sizeof(*list);
+    struct sr_reader newest = sr_reader_of(index_hash.data, index_hash.size);
+    uint8_t hash[SR_AUDIT_HASH_BYTES];
+    sr_read_copy(&newest, hash, sizeof(hash));
+    for (size_t i = 0, bytes = 0; i < count && list[i].after >= after && bytes < EXCERPTS_BYTES_MAX;
+         i++) {
+        char name[SR_TARGET_NAME_MAX];
+        struct sr_bytes found = {0};
+        struct sr_buf excerpt = {0};
+        sr_audit_segment_index_name(&list[i], name);
+        SR_TRY(download(reader, name, err));
+        SR_TRY_PREFIX(
+            sr_audit_segment_index_search(sr_buf_bytes(&reader->plain), hash, filters, &found, err),
+            err, "%s", name);
+        sr_buf_append(&excerpt, found.data, found.size);
+        sr_buf_append(&reader->excerpts, &excerpt, sizeof(excerpt));
+        bytes += excerpt.capacity;
+    }
+    return SR_OK;
+}
+
+int sr_audit_segment_download(struct sr_audit_segment_reader *reader,
+                              const struct sr_audit_segment *segment, struct sr_err *err)
+{
+    char name[SR_TARGET_NAME_MAX];
+    sr_audit_segment_name(segment, name);
+    int status = download(reader, name, err);
     reader->rest = sr_reader_of(reader->plain.data, reader->plain.size);
     return status == SR_CORRUPT || status == SR_KEY
                ? report_gap(reader, segment->after, segment->last, status, err->text)
                : status;
 }
 
+/* Takes the oldest segment from the queue. */
+static int load_next(struct sr_audit_segment_reader *reader, struct sr_err *err)
+{
+    const struct sr_audit_segment *list = (void *)reader->queue.data;
+    struct sr_buf *excerpts = (void *)reader->excerpts.data;
+    reader->queue.size -= sizeof(*list);
+    size_t at = reader->queue.size / sizeof(*list);
+    reader->is_excerpt = at < reader->excerpts.size / sizeof(*excerpts) && excerpts[at].size > 0;
+    if (!reader->is_excerpt) {
+        return sr_audit_segment_download(reader, &list[at], err);
+    }
+    sr_buf_wipe(&reader->plain);
+    reader->plain = SR_TAKE(excerpts[at]);
+    reader->rest = sr_reader_of(reader->plain.data, reader->plain.size);
+    return SR_OK;
+}
+
 int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t after,
                            struct sr_audit_block *ret, struct sr_err *err)
 {
-    struct sr_buf *queue = &reader->queue;
-    for (;;) {
+    /* The first block of an excerpt must continue the chain: it authenticates those before it. */
+    for (reader->is_filtered = reader->is_excerpt;; reader->is_filtered = false) {
         /* The first segment may start before @after. */
         while (sr_reader_left(&reader->rest) > 0 && sr_audit_block_read(&reader->rest, ret)) {
             if (ret->end.number > after) {
                 return SR_OK;
             }
         }
-        if (queue->size == 0) {
+        if (reader->queue.size == 0) {
             return sr_err_set(err, SR_NOT_FOUND, "no segment is left");
         }
-        queue->size -= sizeof(struct sr_audit_segment);
-        int status = sr_audit_segment_download(reader, (void *)(queue->data + queue->size), err);
+        int status = load_next(reader, err);
         if (status != SR_OK && status != SR_CORRUPT && status != SR_KEY) {
             return status;
         }
@@ -167,6 +234,7 @@ int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t afte
 
 void sr_audit_segments_close(struct sr_audit_segment_reader *reader)
 {
+    drop_excerpts(reader);
     sr_buf_close(&reader->queue);
     sr_buf_wipe(&reader->plain);
 }

@@ -6,12 +6,14 @@
  *
  *   audit/CLUSTER/LAST-HASH-AFTER-HASH-SIZE.srl      hexadecimal
  *
+ * Its index has the same name with the extension .sri.
+ *
  * These functions block. Use a reader on one thread at a time.
  */
 #ifndef SR_STORAGE_BACKUP_AUDIT_SEGMENT_H
 #define SR_STORAGE_BACKUP_AUDIT_SEGMENT_H
 
-#include "storage/audit/block.h"
+#include "storage/audit/segment_index.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/target/target.h"
 
@@ -30,6 +32,8 @@ struct sr_audit_segment {
 };
 
 void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_TARGET_NAME_MAX]);
+void sr_audit_segment_index_name(const struct sr_audit_segment *segment,
+                                 char out[SR_TARGET_NAME_MAX]);
 /* False: @name is not that of a segment. */
 bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret);
 
@@ -44,18 +48,27 @@ struct sr_audit_segment_reader {
     void (*on_gap)(void *arg, const char *text); /* optional */
     void *arg;
 
-    uint64_t missing;      /* the number of entries in all gaps so far */
-    struct sr_err gap;     /* describes the last one, as SR_CORRUPT or SR_KEY */
-    uint64_t until;        /* the last entry that it is prepared to read */
-    struct sr_buf queue;   /* struct sr_audit_segment: those to read, the newest first */
-    struct sr_buf plain;   /* the current segment, */
-    struct sr_reader rest; /* and what is left of it */
+    uint64_t missing;       /* the number of entries in all gaps so far */
+    struct sr_err gap;      /* describes the last one, as SR_CORRUPT or SR_KEY */
+    uint64_t until;         /* the last entry that it is prepared to read */
+    struct sr_buf queue;    /* struct sr_audit_segment: those to read, the newest first */
+    struct sr_buf plain;    /* the current segment, */
+    struct sr_reader rest;  /* and what is left of it */
+    struct sr_buf excerpts; /* struct sr_buf, for the start of @queue; empty: read the segment */
+    bool is_excerpt;        /* @plain is only an excerpt */
+    bool is_filtered;       /* an index may have excluded blocks before the one last returned */
 };
 
 /* Find the segments with the entries after @after, up to the link @until, and report the gaps
  * between them. Fails with the status of a target. */
 int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
                            const struct sr_audit_link *until, struct sr_err *err);
+/* After sr_audit_segments_find with @after, replaces the segments that cannot match @filters by
+ * their excerpts. @index_hash is from the checkpoint. If an index is unusable, this fails, and its
+ * segment and the older ones are read in full. */
+int sr_audit_segments_filter(struct sr_audit_segment_reader *reader, uint64_t after,
+                             struct sr_bytes index_hash, struct sr_audit_filters filters,
+                             struct sr_err *err);
 /* Downloads and verifies @segment. SR_CORRUPT, SR_KEY: it is reported as a gap. Any other status
  * comes from a target. */
 int sr_audit_segment_download(struct sr_audit_segment_reader *reader,

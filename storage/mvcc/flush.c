@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/huge.h"
-#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/audit/audit_index.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/lmdb/record.h"
@@ -78,6 +78,7 @@ static int fill(struct flush *flush, struct sr_err *err)
         flush->state = flush->memtable->state;
         SR_TRY(put_log(flush, err));
         SR_TRY(sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err));
+        SR_TRY(sr_audit_index_write(&store->lmdb, flush->txn, flush->memtable, err));
         SR_TRY(sr_requests_write(store, flush->txn, flush->memtable->dedup, &flush->state.requests,
                                  flush->may_remove, err));
         SR_TRY(sr_leases_write(store, flush->txn, flush->memtable, err));

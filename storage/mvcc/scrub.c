@@ -193,6 +193,7 @@ static const struct table {
     {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+    {"audit_index", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"audit", {.compare = sr_page_compare_bytes, .entry = visit_block}},
 };
 #define TABLES (sizeof(tables) / sizeof(tables[0]))

@@ -49,9 +49,12 @@ static void refresh_sizes(struct sr_store *store)
                      (int64_t)(stat.ms_entries - lmdb->digests.sums[SR_DIGEST_LINK_COUNT] +
                                sr_index_buffer_count(&store->index_buffer)));
     }
-    if (atomic_load(&lmdb->has_audit) && mdb_stat(txn, lmdb->audit, &stat) == 0) {
-        in_use += table_bytes(&stat);
-        sr_gauge_set(&store->metrics.audit_bytes, (int64_t)table_bytes(&stat));
+    MDB_stat index;
+    if (atomic_load(&lmdb->has_audit) && mdb_stat(txn, lmdb->audit, &stat) == 0 &&
+        mdb_stat(txn, lmdb->audit_index, &index) == 0) {
+        uint64_t bytes = table_bytes(&stat) + table_bytes(&index);
+        in_use += bytes;
+        sr_gauge_set(&store->metrics.audit_bytes, (int64_t)bytes);
     }
     if (mdb_env_info(lmdb->env, &info) == 0) {
         uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;

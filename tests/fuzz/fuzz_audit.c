@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fuzzes the audit parsers. The input is read as an audit log export, as a block, and as a validly
- * signed checkpoint.
+ * Fuzzes the audit parsers. The input is read as an audit log export, as a block to search and
+ * index, as a segment index, and as a validly signed checkpoint.
  */
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/audit/export.h"
 #include "storage/audit/key_list.h"
+#include "storage/audit/segment_index.h"
+#include "storage/encryption/evp.h"
 #include "storage/encryption/signed.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -15,6 +17,22 @@ static void search(void *arg, const struct sr_audit_entry *entry)
 {
     (void)arg;
     (void)sr_audit_keys_match(entry->fields[SR_AUDIT_KEYS], sr_bytes_of("person/"), true);
+}
+
+static void read_index(struct sr_bytes input)
+{
+    Strongroom__V1__AuditFilter *filter =
+        &(Strongroom__V1__AuditFilter){.record = {input.size % 32, sr_unconst(input.data)}};
+    uint8_t hash[SR_AUDIT_HASH_BYTES];
+    struct sr_bytes excerpt;
+    struct sr_err err;
+    struct sr_digest *digest = sr_digest_new();
+    sr_check(sr_digest_begin(digest) && sr_digest_add(digest, input.data, input.size) &&
+             sr_digest_end(digest, hash));
+    sr_digest_free(digest);
+    filter->operations = filter->record;
+    (void)sr_audit_segment_index_search(input, hash, (struct sr_audit_filters){&filter, 1},
+                                        &excerpt, &err);
 }
 
 static void read_export(struct sr_bytes input)
@@ -51,8 +69,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_audit_block block;
     if (sr_audit_block_open(input, &block)) {
         (void)sr_audit_block_each(&block, search, NULL, NULL);
+        SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
+        (void)sr_audit_indexer_add(&indexer, &block, NULL);
     }
     if (size > 0) {
+        read_index(input);
         (data[0] == 0 ? read_export : read_checkpoint)(input);
     }
     return 0;

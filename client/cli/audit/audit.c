@@ -24,7 +24,6 @@ struct audit {
     struct audit_query query;
     const char *signed_by;
     bool with_nodes;
-    struct source source; /* settings of the targets with moved entries */
     struct audit_log log;
     uint64_t matches;
     uint64_t earlier_watchers; /* matches from before --since */
@@ -176,27 +175,19 @@ static int check_signers(struct audit *audit)
 
 /* ---- Moved entries ---- */
 
-/* Includes the entries at the --from targets, or warns that @action, if any, omits them. */
-static int cover_moved(struct audit *audit, const char *action)
+/* Includes the entries at the --from targets, or warns that @action omits them. */
+static void cover_moved(struct audit *audit, const char *action)
 {
     struct audit_log *log = &audit->log;
     const struct sr_audit_copy *last = log->copies[log->count - 1];
-    for (size_t i = 0; (audit->source.flags.url = option_at(audit->ctx, "--from", i)) != NULL;
-         i++) {
-        SR_TRY(source_open_target(&audit->source, &log->moved.targets[i], &audit->err));
-        log->moved.target_count++;
-    }
-    if (log->moved.target_count > 0) {
-        return audit_log_add_moved(log, &audit->err);
-    }
-    if (action != NULL && sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
+    audit_log_add_moved(log);
+    if (sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
         output_warning("entries %" PRIu64 " to %" PRIu64
                        " were moved to the backup targets and are NOT included: run "
                        "`strongroom audit %s --from URL --recovery-key FILE` to include them",
                        last->checkpoint.expiry.base.number + 1,
                        last->checkpoint.prune_record.base.number, action);
     }
-    return SR_OK;
 }
 
 /* ---- Actions ---- */
@@ -295,7 +286,8 @@ static int search_log(struct audit *audit, struct audit_coverage *coverage)
 {
     SR_TRY(audit->file_count > 0 ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                                  : audit_log_add_node(&audit->log, audit->remote, &audit->err));
-    SR_TRY(cover_moved(audit, NULL));
+    audit_log_add_moved(&audit->log);
+    audit_log_select(&audit->log, &audit->query);
     SR_TRY(check_signers(audit));
     return audit_log_search(&audit->log, &audit->query, coverage, print_match, audit, &audit->err);
 }
@@ -337,10 +329,10 @@ static int audit_export(struct audit *audit)
     struct audit_log *log = &audit->log;
     struct sr_err *err = &audit->err;
     const char *path = audit->files[0];
-    if (audit_log_add_node(log, audit->remote, err) != SR_OK ||
-        cover_moved(audit, "export FILE") != SR_OK) {
+    if (audit_log_add_node(log, audit->remote, err) != SR_OK) {
         return audit_fail(audit);
     }
+    cover_moved(audit, "export FILE");
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "wb");
     if (file == NULL) {
@@ -400,9 +392,11 @@ static int add_copies(struct audit *audit, struct audit_log *log)
 static int audit_verify(struct audit *audit)
 {
     struct audit_log *log = &audit->log;
-    int status = add_copies(audit, log);
-    if (status != SR_OK || cover_moved(audit, "verify") != SR_OK || check_signers(audit) != SR_OK ||
-        audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
+    if (add_copies(audit, log) != SR_OK) {
+        return audit_fail(audit);
+    }
+    cover_moved(audit, "verify");
+    if (check_signers(audit) != SR_OK || audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
         return audit_fail(audit);
     }
     json_t *copies = json_array();
@@ -438,15 +432,7 @@ static int load_files(struct audit *audit)
             return audit_fail(audit);
         }
     }
-    while ((value = option_at(audit->ctx, "--recovery-key", log->moved.key_count)) != NULL) {
-        if (sr_recovery_private_read(value, &log->moved.keys[log->moved.key_count++],
-                                     &audit->err) != SR_OK) {
-            return output_failure(audit->command, EXIT_FAILED,
-                                  "specify the file of a private recovery key", "%s",
-                                  audit->err.text);
-        }
-    }
-    return EXIT_DONE;
+    return audit_log_parse(log, audit->ctx);
 }
 
 static int run_action(struct command_context *ctx, int (*action)(struct audit *audit))
@@ -459,16 +445,12 @@ static int run_action(struct command_context *ctx, int (*action)(struct audit *a
                           .signed_by = option_text(ctx, "--signed-by", NULL)};
     audit.with_nodes =
         option_is_set(ctx, "--nodes") || ctx->arg_count == 0 || action == audit_export;
-    bool has_targets = option_is_set(ctx, "--from");
-    if (has_targets != option_is_set(ctx, "--recovery-key") || (has_targets && !audit.with_nodes)) {
-        return command_usage(
-            ctx, "--from and --recovery-key require each other, and a node instead of a FILE");
+    if (option_is_set(ctx, "--from") && !audit.with_nodes) {
+        return command_usage(ctx, "--from requires a node instead of a FILE");
     }
-    if (audit_query_parse(ctx, &audit.query) != EXIT_DONE ||
-        source_parse(ctx, &audit.source) != EXIT_DONE) {
+    if (audit_query_parse(ctx, &audit.query) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    audit.source.flags.profile = NULL; /* here, --profile names the cluster */
     int code = load_files(&audit);
     if (code == EXIT_DONE && audit.with_nodes) {
         code = sr_remote_open(audit.remote, ctx->command);
@@ -533,13 +515,6 @@ static const struct command_option trust_options[] = {
            .max_count = SIZE_MAX),
     {0}};
 
-static const struct command_option moved_options[] = {
-    OPTION("--from URL", "include the entries that were moved to this backup target; repeatable",
-           .max_count = SR_AUDIT_SOURCES_MAX),
-    OPTION("--recovery-key FILE", "a private key that decrypts moved entries; repeatable",
-           .max_count = SR_AUDIT_SOURCES_MAX),
-    {0}};
-
 const struct command audit_commands[] = {
     GROUP("audit", "search, export, and verify the audit log",
           "The audit log records who did what, and is available to administrators and to the role "
@@ -550,16 +525,17 @@ const struct command audit_commands[] = {
             "Prints the matching entries of the cluster or of an export, oldest first. Exits with "
             "5 if the log does not cover the search, as for a key whose reads are not audited.\n"
             "    strongroom audit search --prefix person/4711/ --reads --since 7d",
-            search_options, trust_options, moved_options, s3_options, REMOTE_OPTIONS),
+            search_options, audit_scan_options, trust_options, audit_moved_options, s3_options,
+            REMOTE_OPTIONS),
     COMMAND("audit export", "FILE", run_audit, "write all entries to a file",
             "Writes all entries and their signed checkpoint to FILE, which contains unencrypted "
             "key names.",
-            moved_options, s3_options, REMOTE_OPTIONS),
+            audit_moved_options, s3_options, REMOTE_OPTIONS),
     COMMAND(
         "audit verify", "[FILE]...", run_audit, "verify the hash chain",
         "Verifies the hash chain in each FILE, or else on every member, and compares the copies.",
         OPTIONS(OPTION("--nodes", "also compare each FILE with the members")), trust_options,
-        moved_options, s3_options, REMOTE_OPTIONS),
+        audit_moved_options, s3_options, REMOTE_OPTIONS),
     COMMAND("audit status", "", run_audit, "print the audit policy and the head of the chain", "",
             REMOTE_OPTIONS),
     {0}};

@@ -120,7 +120,6 @@ static int print_page(struct follower *follower, struct sr_err *err)
     Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
     enum sr_grpc_code code = SR_GRPC_OK;
     request.after = follower->at.number;
-    request.follows = true;
     sr_arena_reset(&follower->remote->arena);
     const Strongroom__V1__AuditReadResponse *response = (const void *)sr_remote_call(
         follower->remote, "/strongroom.v1.Audit/Read", REMOTE_READ, &request.base,

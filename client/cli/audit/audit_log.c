@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "base/list.h"
+#include "client/cli/backup/source.h"
 #include "client/cli/util/input.h"
+#include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
@@ -20,6 +22,50 @@
 /* The timestamps of a manifest and a checkpoint may come from different nodes. */
 #define CLOCK_SKEW_MS 5000
 
+/* ---- Options ---- */
+
+const struct command_option audit_moved_options[] = {
+    OPTION("--from URL",
+           "include the audit entries that were moved to this backup target; repeatable",
+           .max_count = SR_AUDIT_SOURCES_MAX),
+    OPTION("--recovery-key FILE", "a private key that decrypts moved entries; repeatable",
+           .max_count = SR_AUDIT_SOURCES_MAX),
+    {0}};
+
+const struct command_option audit_scan_options[] = {
+    OPTION("--full-scan",
+           "read the entire audit log instead of its index, to prove that no entry is omitted"),
+    {0}};
+
+int audit_log_parse(struct audit_log *log, const struct command_context *ctx)
+{
+    struct sr_audit_segment_reader *moved = &log->moved;
+    struct source source = {0};
+    struct sr_err err = {0};
+    const char *path = NULL;
+    log->scans_all = option_is_set(ctx, "--full-scan");
+    if (option_is_set(ctx, "--from") != option_is_set(ctx, "--recovery-key")) {
+        return command_usage(ctx, "--from and --recovery-key require each other");
+    }
+    if (source_parse(ctx, &source) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    source.flags.profile = NULL; /* here, --profile names the cluster */
+    while ((path = option_at(ctx, "--recovery-key", moved->key_count)) != NULL) {
+        if (sr_recovery_private_read(path, &moved->keys[moved->key_count++], &err) != SR_OK) {
+            return output_failure(ctx->command, EXIT_FAILED,
+                                  "specify the file of a private recovery key", "%s", err.text);
+        }
+    }
+    while ((source.flags.url = option_at(ctx, "--from", moved->target_count)) != NULL) {
+        if (source_open_target(&source, &moved->targets[moved->target_count++], &err) != SR_OK) {
+            return output_failure(ctx->command, EXIT_FAILED, "check --from, and try again", "%s",
+                                  err.text);
+        }
+    }
+    return EXIT_DONE;
+}
+
 /* ---- Nodes ---- */
 
 struct node_copy {
@@ -27,7 +73,7 @@ struct node_copy {
     struct sr_remote remote;               /* calls only this node */
     struct sr_reader page;                 /* allocated in the remote's arena */
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
-    bool skips_gaps;
+    struct audit_log *log;
 };
 
 static void *call_node(struct sr_remote *remote, const char *method,
@@ -67,12 +113,28 @@ static int find_newly_moved(struct node_copy *node, uint64_t at, struct sr_err *
                : sr_err_set(err, SR_AGAIN, "the node no longer has the next entry");
 }
 
+/* Every copy returns the block at each copy's head, so that they can be compared there. */
+static uint64_t next_head(const struct audit_log *log, uint64_t after)
+{
+    uint64_t next = UINT64_MAX;
+    for (size_t i = 0; i < log->count; i++) {
+        uint64_t head = log->copies[i]->checkpoint.head.number;
+        next = head > after && head < next ? head : next;
+    }
+    return next;
+}
+
 static int next_in_database(struct node_copy *node, uint64_t after, struct sr_audit_block *ret,
                             struct sr_err *err)
 {
+    /* The first block of a response must continue the chain. */
+    node->copy.is_filtered = node->log->filter_count > 0 && sr_reader_left(&node->page) > 0;
     if (sr_reader_left(&node->page) == 0) {
         Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
         request.after = after;
+        request.until = next_head(node->log, after);
+        request.filters = node->log->filter_list;
+        request.n_filters = node->log->filter_count;
         progress_show("reading the audit log after entry %llu", (unsigned long long)after);
         sr_arena_reset(&node->remote.arena);
         const Strongroom__V1__AuditReadResponse *response =
@@ -93,8 +155,9 @@ static int next_in_segments(struct node_copy *node, uint64_t after, struct sr_au
                             struct sr_err *err)
 {
     int status = sr_audit_segments_next(node->moved, after, ret, err);
+    node->copy.is_filtered = node->moved->is_filtered;
     node->copy.has_gaps = node->moved->missing > 0;
-    if (node->copy.has_gaps && !node->skips_gaps) {
+    if (node->copy.has_gaps && !node->log->skips_gaps) {
         *err = node->moved->gap;
         return err->status;
     }
@@ -124,16 +187,31 @@ static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *re
     }
 }
 
-int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
+void audit_log_add_moved(struct audit_log *log)
 {
     struct sr_audit_copy *copy = log->copies[log->count - 1];
-    struct sr_audit_link until = copy->checkpoint.prune_record.base;
-    sr_container(copy, struct node_copy, copy)->moved = &log->moved;
-    sr_container(copy, struct node_copy, copy)->skips_gaps = log->skips_gaps;
-    log->moved.prefix_id = copy->checkpoint.message->cluster_id;
-    copy->checkpoint.prune_record = copy->checkpoint.expiry;
-    return sr_audit_segments_find(&log->moved, copy->checkpoint.prune_record.base.number, &until,
-                                  err);
+    if (log->moved.target_count > 0) {
+        sr_container(copy, struct node_copy, copy)->moved = &log->moved;
+        log->moved_until = copy->checkpoint.prune_record.base;
+        log->moved.prefix_id = copy->checkpoint.message->cluster_id;
+        copy->checkpoint.prune_record = copy->checkpoint.expiry;
+    }
+}
+
+static int find_moved(struct audit_log *log, struct sr_err *err)
+{
+    const struct sr_audit_checkpoint *checkpoint = &log->copies[log->count - 1]->checkpoint;
+    struct sr_audit_filters filters = {log->filter_list, log->filter_count};
+    uint64_t after = checkpoint->expiry.base.number;
+    struct sr_err why = {0};
+    log->moved.missing = 0;
+    SR_TRY(sr_audit_segments_find(&log->moved, after, &log->moved_until, err));
+    if (filters.count > 0 &&
+        sr_audit_segments_filter(&log->moved, after, sr_bytes_from(checkpoint->message->index_hash),
+                                 filters, &why) != SR_OK) {
+        output_warning("reading older segments without their indexes: %s", why.text);
+    }
+    return SR_OK;
 }
 
 static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
@@ -205,6 +283,7 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     sr_remote_open_like(&node->remote, remote);
     sr_remote_redirect(&node->remote, &remote->client_url, 1);
     node->copy.name = node->remote.endpoints[0];
+    node->log = log;
     node->copy.next = read_node_block;
     node->copy.is_current = true;
     add_checks(log, node->copy.name, response);
@@ -322,6 +401,9 @@ int audit_log_verify(struct audit_log *log,
                                        log->anchors.size / sizeof(struct sr_audit_anchor),
                                    .each = each,
                                    .arg = arg};
+    if (log->moved.target_count > 0) {
+        SR_TRY(find_moved(log, err));
+    }
     return sr_audit_verify(&check, err);
 }
 

@@ -23,11 +23,16 @@ struct audit_log {
     uint64_t newest_anchor; /* the newest manifest's anchor, and its signer */
     char newest_signer[SR_FINGERPRINT_CHARS + 1];
     struct sr_audit_segment_reader
-        moved;                /* for audit_log_add_moved; the log owns its targets and keys */
+        moved; /* for audit_log_add_moved; the log owns its targets and keys */
+    struct sr_audit_link moved_until;
     bool skips_gaps;          /* in the moved entries; the caller must then check moved.missing */
     struct sr_buf checkpoint; /* of the first node, as it was signed */
     json_t *policy;           /* of the first node: enabled, read_prefixes, retention_ms */
     json_t *unreachable;      /* an error for each member without a copy */
+    bool scans_all;           /* a search does not use the index */
+    Strongroom__V1__AuditFilter filters[SR_AUDIT_FILTERS_MAX]; /* from audit_log_select */
+    Strongroom__V1__AuditFilter *filter_list[SR_AUDIT_FILTERS_MAX];
+    size_t filter_count;
     /* The nodes' checks of the moved entries. */
     json_t *lost;        /* a text for each node and target at which entries are missing */
     json_t *unchecked;   /* likewise, if the node could not read the target */
@@ -41,9 +46,13 @@ struct audit_log {
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err);
 /* Adds the copies of all members that respond. Fails if none does, or with SR_CORRUPT. */
 int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err);
-/* Extends the last copy, which must be a node's, with the entries that were moved to the targets of
- * log->moved. Errors as sr_audit_segments_find. */
-int audit_log_add_moved(struct audit_log *log, struct sr_err *err);
+/* --from and --recovery-key, and --full-scan. */
+extern const struct command_option audit_moved_options[], audit_scan_options[];
+/* Applies those options and s3_options. Returns an exit code, and prints the error. */
+int audit_log_parse(struct audit_log *log, const struct command_context *ctx);
+/* Extends the last copy with the entries that were moved to the targets of --from. If there are
+ * such targets, it must be a node's copy. */
+void audit_log_add_moved(struct audit_log *log);
 /* Returns why it is unknown whether the nodes' moved entries exist, or NULL. Borrowed from @log. */
 const char *audit_log_unchecked(const struct audit_log *log);
 /* Adds the export at @path, which is borrowed. SR_IO, SR_CORRUPT. */
@@ -52,8 +61,8 @@ int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *e
  * none. */
 int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err);
 
-/* Verifies the copies as sr_audit_verify does; call it only once. SR_CORRUPT: @err locates the
- * corruption. @each may be NULL. */
+/* Verifies the copies as sr_audit_verify does; a file can be read only once. SR_CORRUPT: @err
+ * locates the corruption. @each may be NULL. */
 int audit_log_verify(struct audit_log *log,
                      int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err),
                      void *arg, struct sr_err *err);
@@ -87,10 +96,12 @@ struct audit_query {
 /* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
 int audit_query_parse(const struct command_context *ctx, struct audit_query *query);
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry);
+/* Lets the index exclude blocks that match neither @query nor the queries of earlier calls. Add the
+ * anchors first. The strings of @query are borrowed. */
+void audit_log_select(struct audit_log *log, const struct audit_query *query);
 /* Whether watchers from before the period match. The log does not show when a watcher ended. */
 bool audit_query_includes_watchers(const struct audit_query *query);
 
-bool audit_entry_is_denial(const struct sr_audit_entry *entry);
 /* Returns a new object, as `audit search -o json` prints it. */
 json_t *audit_entry_json(const struct sr_audit_entry *entry);
 /* Prints @entry as one line in the selected output format. @arg is unused. */

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/rfc3339.h"
@@ -13,6 +14,7 @@
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
 
@@ -113,12 +115,6 @@ int audit_query_parse(const struct command_context *ctx, struct audit_query *que
     return check_query(ctx, query);
 }
 
-bool audit_entry_is_denial(const struct sr_audit_entry *entry)
-{
-    return !field_equals(entry, SR_AUDIT_OUTCOME, "ok") &&
-           !field_equals(entry, SR_AUDIT_OUTCOME, "admitted");
-}
-
 bool audit_query_includes_watchers(const struct audit_query *query)
 {
     bool names_key_or_caller = query->key != NULL || query->user != NULL ||
@@ -174,7 +170,7 @@ static bool keys_match(const struct audit_query *query, const struct sr_audit_en
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry)
 {
     return (entry->time_ms >= query->since_ms ||
-            (field_equals(entry, SR_AUDIT_OPERATION, "watch") && !audit_entry_is_denial(entry) &&
+            (field_equals(entry, SR_AUDIT_OPERATION, "watch") && !sr_audit_entry_is_denial(entry) &&
              audit_query_includes_watchers(query))) &&
            (query->until_ms == 0 || entry->time_ms <= query->until_ms) &&
            (query->user == NULL || field_equals(entry, SR_AUDIT_USER, query->user) ||
@@ -186,7 +182,40 @@ bool audit_query_matches(const struct audit_query *query, const struct sr_audit_
             is_correlated(entry->fields[SR_AUDIT_CORRELATION_ID], query->correlation_id)) &&
            (query->operation == NULL ||
             audit_operations_match(query->operation, entry->fields[SR_AUDIT_OPERATION])) &&
-           (!query->only_denied || audit_entry_is_denial(entry)) && keys_match(query, entry);
+           (!query->only_denied || sr_audit_entry_is_denial(entry)) && keys_match(query, entry);
+}
+
+static ProtobufCBinaryData condition_of(const char *text)
+{
+    return sr_binary_from(sr_bytes_of(text != NULL ? text : ""));
+}
+
+static void add_filter(struct audit_log *log, const struct audit_query *query,
+                       const char *operations, uint64_t since_ms)
+{
+    sr_check(log->filter_count < SR_AUDIT_FILTERS_MAX);
+    Strongroom__V1__AuditFilter *filter = &log->filters[log->filter_count];
+    log->filter_list[log->filter_count++] = filter;
+    strongroom__v1__audit_filter__init(filter);
+    filter->record = condition_of(query->key);
+    filter->is_prefix = query->is_prefix;
+    filter->user = condition_of(query->user);
+    filter->on_behalf_of = condition_of(query->on_behalf_of);
+    filter->operations = condition_of(operations);
+    filter->only_denied = query->only_denied;
+    filter->since_ms = since_ms;
+    filter->until_ms = query->until_ms;
+}
+
+void audit_log_select(struct audit_log *log, const struct audit_query *query)
+{
+    if (log->scans_all || log->anchors.size > 0) { /* an anchor confirms only an unbroken chain */
+        return;
+    }
+    add_filter(log, query, query->operation, query->since_ms);
+    if (query->since_ms != 0 && audit_query_includes_watchers(query)) {
+        add_filter(log, query, "watch", 0);
+    }
 }
 
 /* ---- Printing ---- */

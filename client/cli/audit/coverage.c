@@ -3,6 +3,7 @@
  * Finds the gaps of the audit log while it is searched. An entry that changes the policy or
  * authentication states the previous setting, and the checkpoint states the last policy. So the
  * settings of each period are known, even if the entry that started it has expired.
+ * storage/audit/index.c must select every entry that can show a gap.
  */
 #include "client/cli/audit/coverage.h"
 
@@ -11,9 +12,6 @@
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/util/output.h"
-
-/* Entries are dated before they are committed, so their times may be this far out of order. */
-#define DISORDER_MS_MAX 60000
 
 /* ---- Details ---- */
 
@@ -193,6 +191,8 @@ struct search {
     uint64_t now_ms;
     uint64_t latest_ms;   /* of the entries so far, except those that are dated in the future */
     uint64_t excluded_ms; /* the latest of those that only the end of the period excludes */
+    uint64_t highest_ms;  /* of all entries so far */
+    bool is_disordered;   /* entries are out of order across a bound of the period */
 };
 
 /* Each node dates entries by its own clock. Finds those that are excluded only by their time,
@@ -203,18 +203,24 @@ static void add_misdated(struct search *search, const struct sr_audit_entry *ent
     struct audit_query any_time = *search->filter;
     uint64_t time_ms = entry->time_ms;
     any_time.since_ms = any_time.until_ms = 0;
-    if (time_ms < query->since_ms && time_ms + DISORDER_MS_MAX < search->latest_ms &&
+    if (time_ms < query->since_ms && time_ms + SR_AUDIT_DISORDER_MS_MAX < search->latest_ms &&
         audit_query_matches(&any_time, entry)) {
         add_gap(search->coverage, AUDIT_GAP_MISDATED, time_ms, search->latest_ms);
     }
-    if (time_ms + DISORDER_MS_MAX < search->excluded_ms) {
+    if (time_ms + SR_AUDIT_DISORDER_MS_MAX < search->excluded_ms) {
         add_gap(search->coverage, AUDIT_GAP_MISDATED, time_ms, search->excluded_ms);
     }
     if (query->until_ms != 0 && time_ms > query->until_ms && time_ms > search->excluded_ms &&
         audit_query_matches(&any_time, entry)) {
         search->excluded_ms = time_ms;
     }
-    if (time_ms > search->latest_ms && time_ms <= search->now_ms + DISORDER_MS_MAX) {
+    if (time_ms + SR_AUDIT_DISORDER_MS_MAX < search->highest_ms) {
+        search->is_disordered |=
+            (time_ms < query->since_ms && query->since_ms <= search->highest_ms) ||
+            (time_ms <= query->until_ms && query->until_ms < search->highest_ms);
+    }
+    search->highest_ms = time_ms > search->highest_ms ? time_ms : search->highest_ms;
+    if (time_ms > search->latest_ms && time_ms <= search->now_ms + SR_AUDIT_DISORDER_MS_MAX) {
         search->latest_ms = time_ms;
     }
 }
@@ -226,10 +232,10 @@ static void search_entry(void *arg, const struct sr_audit_entry *entry)
     if (coverage->first_ms == 0) {
         coverage->first_ms = entry->time_ms;
     }
-    (audit_entry_is_denial(entry) ? add_denial : add_change)(coverage, entry);
+    (sr_audit_entry_is_denial(entry) ? add_denial : add_change)(coverage, entry);
     add_misdated(search, entry);
     coverage->last_ms = entry->time_ms;
-    if (audit_query_matches(search->filter, entry)) {
+    if (search->each != NULL && audit_query_matches(search->filter, entry)) {
         search->each(search->arg, entry);
     }
 }
@@ -245,13 +251,21 @@ int audit_log_search(struct audit_log *log, const struct audit_query *filter,
 {
     struct search search = {filter, coverage, each, arg, .now_ms = sr_clock_wall_ms()};
     SR_TRY(audit_log_verify(log, search_block, &search, err));
+    if (search.is_disordered && log->copies[0]->is_partial) {
+        /* All matches are found, but the index may have excluded entries by their wrong times. */
+        output_warning("a node's clock was wrong: checking the entire log for misdated entries");
+        *coverage = (struct audit_coverage){.query = coverage->query};
+        search = (struct search){filter, coverage, .now_ms = search.now_ms};
+        log->filter_count = 0;
+        SR_TRY(audit_log_verify(log, search_block, &search, err));
+    }
     add_ends(coverage, log->copies[0]);
     return SR_OK;
 }
 
 /* ---- Describing gaps ---- */
 
-#define USE_FROM " Use `strongroom audit search --from URL --recovery-key FILE`."
+#define USE_FROM " Add `--from URL --recovery-key FILE` to `audit search` or `export --subject`."
 
 /* The text before and after the period. */
 static const char *const texts[AUDIT_GAP_COUNT][2] = {

@@ -43,7 +43,7 @@ struct audit_coverage {
 };
 
 /* Verifies like audit_log_verify, calls @each for the entries that match @filter, oldest first, and
- * fills @coverage. */
+ * fills @coverage. After audit_log_select, it may omit the entries that were not selected. */
 int audit_log_search(struct audit_log *log, const struct audit_query *filter,
                      struct audit_coverage *coverage, sr_audit_each *each, void *arg,
                      struct sr_err *err);

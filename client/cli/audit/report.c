@@ -87,6 +87,7 @@ static int print_report(struct report *report)
 static int run_report(struct command_context *ctx)
 {
     struct report report = {.now_ms = sr_clock_wall_ms(),
+                            .log.scans_all = option_is_set(ctx, "--full-scan"),
                             .key_service = option_text(ctx, "--key-service", NULL)};
     if (option_is_set(ctx, "--html")) {
         output_choose("html");
@@ -107,7 +108,7 @@ const struct command report_commands[] = {
     COMMAND(
         "audit report", "", run_report, "generate a compliance report",
         "Generates a compliance report from the running cluster, with the command that reproduces "
-        "each table. Requires an administrator with the role root, and reads the entire audit log "
+        "each table. Requires an administrator with the role root, and searches the audit log "
         "of every member. The report contains user names and key names, but no values. Exits with "
         "1 if a result is unknown, and with 4 if one needs attention.\n"
         "    strongroom audit report --prefix person/4711/ -o html > report.html",
@@ -122,5 +123,5 @@ const struct command report_commands[] = {
                                          "its keys; quoted in the report"),
             OPTION("--output text|json|html", "output format (default: text); -o for short"),
             OPTION("--html", "the same as --output html")),
-        REMOTE_OPTIONS),
+        audit_scan_options, REMOTE_OPTIONS),
     {0}};

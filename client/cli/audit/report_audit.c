@@ -63,8 +63,12 @@ static int read_log(struct report *report)
 
 void report_read_audit(struct report *report)
 {
-    for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
+    for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
         report->found[i].rows = json_array();
+        struct audit_query query = query_of(report, i);
+        if (query.key != NULL || query.operation != NULL) {
+            audit_log_select(&report->log, &query);
+        }
     }
     report->coverage.query = &report->query;
     report->log_err.status = read_log(report);
@@ -176,10 +180,17 @@ void report_audit_log(struct report *report)
     if (report->log_err.status != SR_OK) {
         return;
     }
+    bool is_partial = false;
+    for (size_t i = 0; i < log->count; i++) {
+        is_partial |= log->copies[i]->is_partial;
+    }
     report_add_finding(
         report, REPORT_OK,
-        "The hash chain is intact since %s in each copy below, and the copies agree. To also "
-        "compare it with the backups, add --manifests to the command.",
+        is_partial
+            ? "The copies below have the same hash chain since %s. Only the blocks that the index "
+              "selected were verified: to verify all, use --full-scan or the command below."
+            : "The hash chain is intact since %s in each copy below, and the copies agree. To also "
+              "compare it with the backups, add --manifests to the command.",
         sr_rfc3339_text(report->coverage.first_ms, time));
     check_moved(report);
     for (size_t i = 0; i < json_array_size(log->unreachable); i++) {

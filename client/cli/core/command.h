@@ -23,7 +23,7 @@ struct command_option {
     size_t max_count; /* if set, the option is a list; otherwise the last value wins */
 };
 
-#define COMMAND_OPTION_LISTS 6
+#define COMMAND_OPTION_LISTS 7
 
 struct command_context;
 

@@ -4,6 +4,8 @@
  */
 #include <unistd.h>
 
+#include "client/cli/audit/audit_log.h"
+#include "client/cli/backup/source.h"
 #include "client/cli/kv/export_subject.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/outfile.h"
@@ -105,6 +107,9 @@ static int export_records(struct command_context *ctx)
     if (option_is_set(ctx, "--subject")) {
         return export_subject(ctx);
     }
+    if (option_is_set(ctx, "--from") || option_is_set(ctx, "--recovery-key")) {
+        return command_usage(ctx, "--from and --recovery-key require --subject");
+    }
     struct range_export export = {
         .ctx = ctx, .progress = {.verb = "exported"}, .revision = ctx->options.revision};
     (void)command_client(ctx);
@@ -138,5 +143,5 @@ const struct command export_commands[] = {
                 OPTION("--no-audit", "with --subject: omit the accesses in the audit log"),
                 OPTION("--revision N", "export this revision", .min = 1, .max = INT64_MAX),
                 OPTION("--stale", "read from one node, even without a quorum")),
-        REMOTE_OPTIONS),
+        audit_scan_options, audit_moved_options, s3_options, REMOTE_OPTIONS),
     {0}};

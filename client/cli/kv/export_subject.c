@@ -18,6 +18,7 @@ struct subject_export {
     struct command_context *ctx;
     const char *subject;
     FILE *out;
+    struct audit_log log;
     struct sr_buf last_key;
     json_int_t revision, compacted;
     json_int_t versions, accesses, unreadable;
@@ -219,23 +220,26 @@ static int write_accesses(struct subject_export *export)
 {
     struct command_context *ctx = export->ctx;
     const struct audit_query query = {.key = export->subject, .is_prefix = true};
-    struct audit_log log = {0};
-    int status = audit_log_add_node(&log, command_remote(ctx), &ctx->err);
+    struct audit_log *log = &export->log;
+    int status = audit_log_add_node(log, command_remote(ctx), &ctx->err);
     if (status == SR_NOT_FOUND) {
         export->audit = "disabled";
         output_warning("the audit log is not enabled, so the export lists no accesses");
         status = SR_OK;
     } else if (status == SR_OK) {
         struct audit_coverage coverage = {.query = &query};
-        status = audit_log_search(&log, &query, &coverage, write_access, export, &ctx->err);
+        audit_log_add_moved(log);
+        audit_log_select(log, &query);
+        status = audit_log_search(log, &query, &coverage, write_access, export, &ctx->err);
         export->audit =
             audit_coverage_warn(&coverage, export->accesses == 0) ? "complete" : "partial";
     }
-    audit_log_close(&log);
     return status == SR_OK
                ? EXIT_DONE
                : output_failure(ctx->command, EXIT_FAILED,
-                                "use a user that may read the audit log, or add --no-audit",
+                                log->moved.missing > 0
+                                    ? "add --from for another target, or another --recovery-key"
+                                    : "use a user that may read the audit log, or add --no-audit",
                                 "read the audit log: %s", ctx->err.text);
 }
 
@@ -271,7 +275,11 @@ int export_subject(struct command_context *ctx)
         return command_usage(ctx, "--subject: must end with a slash, as in person/4711/");
     }
     (void)command_client(ctx);
-    int code = outfile_write(ctx->command, ctx->file, write_export, &export);
+    int code = audit_log_parse(&export.log, ctx);
+    if (code == EXIT_DONE) {
+        code = outfile_write(ctx->command, ctx->file, write_export, &export);
+    }
+    audit_log_close(&export.log);
     if (code == EXIT_DONE && export.unreadable > 0) {
         code = records_fail_incomplete(ctx, export.unreadable);
     } else if (code == EXIT_DONE && ctx->file != NULL) {

@@ -15,8 +15,8 @@
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 
-/* How long one entry covers the polls of a client that follows the audit log. */
-#define FOLLOW_NS (UINT64_C(3600) * 1000000000)
+/* How long one entry covers the calls of a client that reads on in the audit log. */
+#define READ_NS (UINT64_C(3600) * 1000000000)
 
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
 {
@@ -197,8 +197,8 @@ static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *me
     return sr_audit_keys_of(keys, message) && covers(api, keys);
 }
 
-/* Identifies the connection and the user of @call in @out. */
-static void name_follower(struct sr_api *api, const struct sr_call *call, struct sr_buf *out)
+/* Identifies the connection, user, and end user of @call in @out. */
+static void name_reader(struct sr_api *api, const struct sr_call *call, struct sr_buf *out)
 {
     Strongroom__Caller caller;
     (void)api_identify(api, call, &caller);
@@ -206,38 +206,47 @@ static void name_follower(struct sr_api *api, const struct sr_call *call, struct
     sr_buf_append(out, call->actor, strlen(call->actor) + 1);
     sr_buf_append(out, caller.user, strlen(caller.user) + 1);
     sr_buf_append(out, call->client.data, call->client.size);
+    sr_buf_append(out, call->attribution.data, call->attribution.size);
 }
 
-void api_audit_add_follower(struct sr_api *api, const struct sr_call *call, uint64_t after)
+/* Finds the audited read that @call continues after the entry @after. A reader cannot go back, so
+ * one audit entry covers at most one pass over the log. */
+static struct api_audit_reader *find_reader(struct sr_api *api, const struct sr_call *call,
+                                            uint64_t after)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+    name_reader(api, call, &name);
+    for (size_t i = 0; i < API_AUDIT_READERS; i++) {
+        struct api_audit_reader *reader = &api_audit(api)->readers[i];
+        if (after == reader->after && sr_clock_monotonic_ns() < reader->until_ns &&
+            sr_bytes_equal(sr_buf_bytes(&reader->name), sr_buf_bytes(&name))) {
+            return reader;
+        }
+    }
+    return NULL;
+}
+
+void api_audit_note_read(struct sr_api *api, const struct sr_call *call, uint64_t after,
+                         uint64_t last)
 {
     struct api_audit *audit = api_audit(api);
-    struct api_audit_follower *follower =
-        &audit->followers[audit->follower_count++ % API_AUDIT_FOLLOWERS];
-    name_follower(api, call, &follower->name);
-    follower->after = after;
-    follower->until_ns = sr_clock_monotonic_ns() + FOLLOW_NS;
+    struct api_audit_reader *reader = find_reader(api, call, after);
+    if (call->is_recorded) {
+        reader = &audit->readers[audit->reader_count++ % API_AUDIT_READERS];
+        name_reader(api, call, &reader->name);
+        reader->until_ns = sr_clock_monotonic_ns() + READ_NS;
+    }
+    if (reader != NULL) {
+        reader->after = last > after ? last : after;
+    }
 }
 
-/* Whether @message polls the audit log, from a position that a recent entry of this client has. */
 static bool continues_read(struct sr_api *api, const struct sr_call *call,
                            const ProtobufCMessage *message)
 {
-    const Strongroom__V1__AuditReadRequest *request = (const void *)message;
-    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
-    bool continues = false;
-    if (message->descriptor != &strongroom__v1__audit_read_request__descriptor ||
-        !request->follows) {
-        return false;
-    }
-    name_follower(api, call, &name);
-    for (size_t i = 0; i < API_AUDIT_FOLLOWERS; i++) {
-        const struct api_audit_follower *follower = &api_audit(api)->followers[i];
-        continues |= follower->name.size == name.size &&
-                     memcmp(follower->name.data, name.data, name.size) == 0 &&
-                     request->after >= follower->after &&
-                     sr_clock_monotonic_ns() < follower->until_ns;
-    }
-    return continues;
+    return message->descriptor == &strongroom__v1__audit_read_request__descriptor &&
+           find_reader(api, call, ((const Strongroom__V1__AuditReadRequest *)message)->after) !=
+               NULL;
 }
 
 /* This node has applied a command that is newer than the call, so it is also caught up. */

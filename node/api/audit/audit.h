@@ -13,8 +13,8 @@
 #include "storage/mvcc/interval.h"
 #include "storage/state/audit/audit.h"
 
-#define API_AUDIT_BUDGETS   128
-#define API_AUDIT_FOLLOWERS 32
+#define API_AUDIT_BUDGETS 128
+#define API_AUDIT_READERS 32
 
 struct api_audit {
     const Strongroom__V1__AuditState *state; /* a reference; may be NULL */
@@ -27,12 +27,12 @@ struct api_audit {
         uint64_t suppressed; /* rejections without an entry */
         uint64_t first_ms;   /* the wall-clock time of the first of them */
     } budgets[API_AUDIT_BUDGETS];
-    struct api_audit_follower {
+    struct api_audit_reader {
         struct sr_buf name;
-        uint64_t after;
+        uint64_t after; /* the last entry that it has read */
         uint64_t until_ns;
-    } followers[API_AUDIT_FOLLOWERS]; /* a ring */
-    size_t follower_count;
+    } readers[API_AUDIT_READERS]; /* a ring */
+    size_t reader_count;
 };
 
 extern const struct api_service api_audit_service;
@@ -62,8 +62,9 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
 /* Adds the certificate, address, and attribution of @call to @command, which borrows them. */
 void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command);
 
-/* Notes that @call, a poll for the entries after @after, has been audited. */
-void api_audit_add_follower(struct sr_api *api, const struct sr_call *call, uint64_t after);
+/* Notes that @call, which was admitted, has read the audit log after entry @after, up to @last. */
+void api_audit_note_read(struct sr_api *api, const struct sr_call *call, uint64_t after,
+                         uint64_t last);
 
 /* Proposes that event. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Audit. A node only returns blocks; the client searches and verifies them.
+ * strongroom.v1.Audit. A node selects blocks with its index; the client verifies and searches them.
  */
 #include "base/clock.h"
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/backup/scheduler.h"
-#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/audit/audit_index.h"
+
+/* Filters are hashed for each index page. */
+#define READ_REQUEST_BYTES_MAX ((size_t)2 * SR_KEY_BYTES_MAX + 8192)
 
 static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
                           const struct sr_err *err, const ProtobufCMessage *response)
@@ -62,29 +65,36 @@ static void handle_audit_status(struct sr_api *api, struct sr_call *call, Protob
     reply_or_fail(api, call, status, &err, &response.base);
 }
 
-static int read_blocks(struct sr_call *call, struct sr_store *store, uint64_t after,
-                       struct sr_buf *blocks, struct sr_err *err)
+static int read_blocks(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__V1__AuditReadRequest *request, struct sr_buf *blocks,
+                       struct sr_err *err)
 {
+    struct sr_store *store = api->env->store;
+    struct sr_audit_filters filters = {request->filters, request->n_filters};
+    uint64_t last = request->after;
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_view_open(store, &view, err));
-    SR_TRY(sr_store_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, blocks, err), err));
+    SR_TRY(sr_store_fail_if_corrupt(
+        store, sr_audit_search(view, filters, &last, request->until, blocks, err), err));
     if (!sr_call_reserve(call, blocks->size)) {
         return sr_err_set(err, SR_LIMIT, "too many responses are waiting to be sent");
     }
+    api_audit_note_read(api, call, request->after, last);
     return SR_OK;
 }
 
 static void handle_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditReadResponse response = STRONGROOM__V1__AUDIT_READ_RESPONSE__INIT;
-    uint64_t after = ((const Strongroom__V1__AuditReadRequest *)message)->after;
-    struct sr_store *store = api->env->store;
+    const Strongroom__V1__AuditReadRequest *request = (const void *)message;
     SR_AUTO(sr_buf_wipe) struct sr_buf blocks = {0};
     struct sr_err err = {0};
-    if (((const Strongroom__V1__AuditReadRequest *)message)->follows && call->is_recorded) {
-        api_audit_add_follower(api, call, after);
+    if (request->n_filters > SR_AUDIT_FILTERS_MAX ||
+        protobuf_c_message_get_packed_size(message) > READ_REQUEST_BYTES_MAX) {
+        sr_call_fail_api(call, SR_API_REQUEST_TOO_LARGE);
+        return;
     }
-    int status = read_blocks(call, store, after, &blocks, &err);
+    int status = read_blocks(api, call, request, &blocks, &err);
     response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
     reply_or_fail(api, call, status, &err, &response.base);
 }
@@ -100,8 +110,8 @@ static void close_audit(void *state)
     struct api_audit *audit = state;
     sr_shared_unref(audit->state);
     sr_audit_description_close(&audit->description);
-    for (size_t i = 0; i < API_AUDIT_FOLLOWERS; i++) {
-        sr_buf_close(&audit->followers[i].name);
+    for (size_t i = 0; i < API_AUDIT_READERS; i++) {
+        sr_buf_close(&audit->readers[i].name);
     }
     sr_free(audit);
 }

@@ -55,15 +55,15 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_blo
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write the audit log", err);
 }
 
-static int remove_pruned(const struct sr_lmdb *lmdb, MDB_txn *txn, uint64_t base,
-                         struct sr_err *err)
+/* The keys of both blocks and index pages start with their last entry. */
+static int remove_pruned(MDB_txn *txn, MDB_dbi table, uint64_t base, struct sr_err *err)
 {
     MDB_cursor *cursor = NULL;
     MDB_val key;
     MDB_val value;
-    int code = mdb_cursor_open(txn, lmdb->audit, &cursor);
+    int code = mdb_cursor_open(txn, table, &cursor);
     while (code == 0 && (code = mdb_cursor_get(cursor, &key, &value, MDB_FIRST)) == 0 &&
-           key.mv_size == 8 && sr_get_u64(key.mv_data) <= base) {
+           key.mv_size >= 8 && sr_get_u64(key.mv_data) <= base) {
         code = mdb_cursor_del(cursor, 0);
     }
     mdb_cursor_close(cursor);
@@ -88,9 +88,13 @@ int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtabl
     }
     for (const struct sr_audit_row *row = memtable->audit; row != NULL; row = row->next) {
         SR_TRY(put_row(lmdb, txn, &row->block, &scratch, err));
+        lmdb->audit_page_lacks -= (int64_t)row->block.bytes.size;
     }
-    return may_remove && span->base.number > 0 ? remove_pruned(lmdb, txn, span->base.number, err)
-                                               : SR_OK;
+    if (may_remove && span->base.number > 0) {
+        SR_TRY(remove_pruned(txn, lmdb->audit, span->base.number, err));
+        SR_TRY(remove_pruned(txn, lmdb->audit_index, span->base.number, err));
+    }
+    return SR_OK;
 }
 
 /* ---- Reading ---- */
@@ -161,6 +165,8 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
                    ? sr_audit_corrupt(err, number, "truncated: the log ends before this entry")
                    : sr_lmdb_failed(code, "read", err);
     }
+    sr_read_ahead(&cursor->decryptor->log_ahead, encrypted.mv_data,
+                  cursor->decryptor->lmdb->page_bytes);
     size_t size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     sr_buf_clear(&cursor->plain);
     int status = size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX

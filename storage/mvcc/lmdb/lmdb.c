@@ -131,6 +131,7 @@ static int open_tables(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struc
 int sr_audit_table_open(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
 {
     int code = mdb_dbi_open(txn, "audit", flags, &lmdb->audit);
+    code = code == 0 ? mdb_dbi_open(txn, "audit_index", flags, &lmdb->audit_index) : code;
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "open the audit log", err);
 }
 

@@ -11,6 +11,7 @@
  *             chunk u16                 fill the pages; new events are only appended
  *    request  see request_ids.h
  *    audit    see audit_table.h
+ *    audit_index  see audit_index.h
  *    lease, attached  see leases.h
  *
  * An encrypted value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the data
@@ -62,14 +63,16 @@ struct sr_lmdb {
     MDB_dbi request;
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
-    MDB_dbi audit;          /* only if has_audit */
-    atomic_bool has_audit;  /* its table is committed */
+    MDB_dbi audit; /* this and the next only if has_audit */
+    MDB_dbi audit_index;
+    atomic_bool has_audit;  /* their tables are committed */
     atomic_bool has_leases; /* their tables are committed */
     const struct sr_keyring *keyring;
     struct sr_name_cipher *codec;
     struct sr_session session;
     struct sr_table_digests digests; /* flush thread: including its open transaction */
     size_t log_free_bytes;           /* flush thread: an estimate, for the last leaf of the log */
+    int64_t audit_page_lacks;        /* flush thread: bytes of blocks until an index page is due */
     uint32_t names_data_key_id;
     struct sr_counter encrypted; /* values encrypted since open */
 };

@@ -83,6 +83,7 @@ static int build_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_b
         builder.checkpoint.policy = record->policy;
         builder.checkpoint.prune_record = record->prune_record;
         builder.checkpoint.expiry_record = record->expiry_record;
+        builder.checkpoint.index_hash = record->index_hash;
         SR_TRY(sign_checkpoint(store, &builder, out, err));
     }
     return SR_OK;

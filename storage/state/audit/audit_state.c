@@ -266,6 +266,7 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     groups[count] = &group;
     next.moved = groups;
     next.n_moved = count + 1;
+    next.index_hash = requested->index_hash;
     next.prune_record = requested->prune_record;
     store->apply.audit.base = prune_record->base;
     store->apply_context->audit.skip_entry = false;

@@ -202,7 +202,8 @@ def test_the_role_audit_follows_the_log_exactly_once(cluster, tmp_path):
             seen += map(json.loads, follower.stdout)
         assert follower.returncode == 0
     assert [one["entry"] for one in seen] == list(range(1, len(seen) + 1))
-    assert 3 <= sum("follows=1" in one["detail"] for one in seen) <= 5  # one for each connection, not for each poll
+    polls = [one for one in seen if (one["operation"], one["outcome"]) == ("audit.read", "admitted") and "until=" not in one["detail"]]
+    assert 3 <= len(polls) <= 5  # one for each connection, not for each poll
     assert search(cluster, "--after", "5")[0] == seen[5]
     assert search(cluster, "--cursor", str(cursor))[0]["entry"] == len(seen) + 1
 

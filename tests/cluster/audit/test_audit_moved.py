@@ -13,7 +13,7 @@ from harness.audit.cluster import INCOMPLETE, configure, now, search, status, ve
 from harness.audit.report import Report, wait_report
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
-from harness.command import Command
+from harness.command import Command, cli_json
 
 BUDGET = 512 * 1024
 FIRST = "person/the-first-entry"
@@ -69,6 +69,9 @@ def assert_complete(deployment, *source):
     entries = search(deployment.cluster, *(source or deployment.source))
     assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
     assert sum(FIRST in str(entry["keys"]) for entry in entries if entry["operation"] == "put") == 1
+    indexed, scanned = (deployment.cluster.strongroom("audit", "search", "--key", FIRST, *(source or deployment.source), *more, check=False)
+                        for more in ((), ("--full-scan",)))
+    assert FIRST in indexed.stdout and (indexed.stdout, indexed.stderr) == (scanned.stdout, scanned.stderr)
 
 
 def test_moved_entries_are_searched_verified_and_restored(deployment):
@@ -154,6 +157,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     cluster.untrack(leader)
     cluster.strongroom("cluster", "reload", "--endpoints-only")
     wait_for(lambda: not segments(deployment.target) and not segments(deployment.second), "the segments to expire")
+    assert not list(deployment.target.glob("audit/*/*.sri"))
     cluster.strongroom("backup", "verify", *deployment.source)
     wait_for(lambda: status(cluster)["log"]["moved"] == 0, "the status to show no moved entries")
 
@@ -167,6 +171,7 @@ def moved(tmp_path_factory):
     configure(site.nodes, budget_bytes=BUDGET)
     with contextlib.closing(site.cluster) as cluster:
         cluster.start()
+        cluster.put("person/1/a", "x")
         fill(cluster)
         wait_for(lambda: len(segments(site.target)) > 2 and last_of(segments(site.target)[2]) < status(cluster)["log"]["first"], "three moves")
         assert site.nodes[0].stop() == 0
@@ -227,6 +232,27 @@ def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
     assert "missing or corrupt at target far" in audit(cluster, "status").stderr
     assert f"{len(lost)} moved audit entries are missing or corrupt at target far" in cluster.status()
     Report(cluster, "--since", now()).expect("log", "attention", f"{len(lost)} moved entries are missing")
+
+
+def test_only_matching_segments_are_fetched(intact):
+    cluster, other = intact.cluster, intact.segments[1]
+    words = ("search", "--prefix", "person/1/", "--writes", *intact.source)
+    content = other.read_bytes()
+    other.write_bytes(bytes(len(content)))
+    found = audit(cluster, *words)
+    assert "put person/1/a" in found.stdout and found.stderr == ""
+    assert "could not be read" in audit(cluster, *words, "--full-scan", code=1).stderr
+    for source, state in ((intact.source, "complete"), ((), "partial")):
+        lines = cli_json(cluster, "export", "--subject", "person/1/", *source)
+        assert (lines[-1]["audit"], any(line["type"] == "access" and line["operation"] == "put" for line in lines)) == (state, bool(source))
+
+    other.write_bytes(content)
+    index = intact.segments[0].with_suffix(".sri")
+    assert b"audit.replace" not in index.read_bytes()
+    for damage in (lambda: shutil.copy(other.with_suffix(".sri"), index), other.with_suffix(".sri").unlink):
+        damage()
+        slow = audit(cluster, *words)
+        assert slow.stdout == found.stdout and "without their indexes" in slow.stderr
 
 
 def test_what_cannot_be_checked_is_unknown(intact):

@@ -10,10 +10,18 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/policy/diff.h"
 #include "storage/state/policy/policy_state.h"
+#include "tests/audit_search.h"
 #include "tests/dictionary.h"
 #include "tests/simulation/world.h"
+#include "tests/wrap.h"
 
 #define AUDITED_KEY 0 /* reads of this register are audited in some runs */
+
+/* Short runs must have many index pages. */
+WRAP(size_t, sr_audit_page_bytes, (void))
+{
+    return 1500;
+}
 
 void audit_init(struct world *world)
 {
@@ -103,7 +111,7 @@ static void count_entry(void *arg, const struct sr_audit_entry *entry)
     }
 }
 
-static void read_log(struct member *member, struct tallies *tallies)
+static void read_log(struct member *member, sr_audit_each *each, void *arg)
 {
     struct sr_view *view = NULL;
     struct sr_err err = {0};
@@ -113,7 +121,7 @@ static void read_log(struct member *member, struct tallies *tallies)
     while (status == SR_OK && cursor.at.number < cursor.span.head.number) {
         struct sr_audit_block block;
         status = sr_audit_next(&cursor, &block, &err);
-        status = status == SR_OK ? sr_audit_block_each(&block, count_entry, tallies, &err) : status;
+        status = status == SR_OK ? sr_audit_block_each(&block, each, arg, &err) : status;
     }
     if (status != SR_OK) {
         world_violate(member->world, "member %zu cannot read its audit log: %.200s", member->at + 1,
@@ -142,7 +150,7 @@ static void check_log(struct member *member)
     struct world *world = member->world;
     struct tallies tallies = {.count = world->history.op_count + 1};
     tallies.list = sr_calloc(tallies.count, sizeof(*tallies.list));
-    read_log(member, &tallies);
+    read_log(member, count_entry, &tallies);
     for (size_t i = 0; i < world->history.op_count; i++) {
         const struct op *op = &world->history.ops[i];
         const struct tally *tally = &tallies.list[op->number];
@@ -159,11 +167,50 @@ static void check_log(struct member *member)
     sr_free(tallies.list);
 }
 
+static void compare_search(struct member *member, Strongroom__V1__AuditFilter filter)
+{
+    struct audit_result indexed = {.filter = &filter};
+    struct audit_result scanned = indexed;
+    struct sr_err err = {0};
+    if (audit_search(member->store, true, &indexed, &err) != SR_OK ||
+        audit_search(member->store, false, &scanned, &err) != SR_OK ||
+        indexed.digest != scanned.digest) {
+        world_violate(
+            member->world,
+            "member %zu finds %llu audit entries with its index, and %llu without. %.200s",
+            member->at + 1, (unsigned long long)indexed.matches,
+            (unsigned long long)scanned.matches, err.text);
+    }
+}
+
+/* Searches for the key, the user, and the time of one entry, which differs between members. */
+static void search_like(void *arg, const struct sr_audit_entry *entry)
+{
+    struct member *member = arg;
+    const struct sr_bytes *fields = entry->fields;
+    uint64_t count = sr_store_audit_span(member->store).head.number;
+    if (entry->number != (member->world->options.seed * 7919 + member->at * 101) % count + 1) {
+        return;
+    }
+    struct sr_reader keys = sr_reader_of(fields[SR_AUDIT_KEYS].data, fields[SR_AUDIT_KEYS].size);
+    struct sr_audit_key key;
+    if (sr_audit_keys_next(&keys, &key)) {
+        compare_search(member, (Strongroom__V1__AuditFilter){.record = sr_binary_from(key.begin)});
+    }
+    compare_search(member, (Strongroom__V1__AuditFilter){
+                               .user = sr_binary_from(fields[SR_AUDIT_ACTOR]),
+                               .operations = sr_binary_from(fields[SR_AUDIT_OPERATION]),
+                               .only_denied = sr_audit_entry_is_denial(entry)});
+    compare_search(member, (Strongroom__V1__AuditFilter){.since_ms = entry->time_ms,
+                                                         .until_ms = entry->time_ms + 1000});
+}
+
 void audit_check(struct world *world)
 {
     for (size_t i = 0; i < world->count && world->audit.enabled_ns != 0; i++) {
         if (world_has_member(world, i)) {
             check_log(&world->members[i]);
+            read_log(&world->members[i], search_like, &world->members[i]);
         }
     }
 }

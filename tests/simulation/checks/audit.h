@@ -5,7 +5,7 @@
  *
  * The invariant, on every member: an acknowledged write has exactly one entry, at its revision,
  * however often it was retried. A rejected write has no entry with the result "ok". An audited read
- * that returned data has an entry.
+ * that returned data has an entry. A search with the index finds the same entries as a full scan.
  */
 #ifndef SR_TESTS_SIMULATION_AUDIT_H
 #define SR_TESTS_SIMULATION_AUDIT_H

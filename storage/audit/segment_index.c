@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Encodes the index of a segment. Each item but the hash follows its size, a u32:
+ *
+ *    previous hash 32, excerpt, and the header and postings of each page
+ */
+#include "storage/audit/segment_index.h"
+
+#include "base/check.h"
+#include "storage/encryption/evp.h"
+
+static void hash_index(struct sr_bytes index, uint8_t ret[SR_AUDIT_HASH_BYTES])
+{
+    struct sr_digest *digest = sr_digest_new();
+    sr_check(sr_digest_begin(digest) && sr_digest_add(digest, index.data, index.size) &&
+             sr_digest_end(digest, ret));
+    sr_digest_free(digest);
+}
+
+static void append_item(struct sr_buf *out, const struct sr_buf *item)
+{
+    sr_buf_append_u32(out, (uint32_t)item->size);
+    sr_buf_append(out, item->data, item->size);
+}
+
+static struct sr_bytes read_item(struct sr_reader *reader)
+{
+    return sr_read_bytes(reader, sr_read_u32(reader));
+}
+
+static int read_chunk(void *postings, size_t number, struct sr_bytes *ret, struct sr_err *err)
+{
+    (void)err;
+    *ret = sr_audit_chunk(*(const struct sr_bytes *)postings, number);
+    return SR_OK;
+}
+
+/* Indexes as many of @blocks as fit in one page. */
+static int add_page(struct sr_reader *blocks, struct sr_buf *pages, struct sr_buf *excerpt,
+                    struct sr_err *err)
+{
+    SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
+    struct sr_reader again = *blocks;
+    struct sr_audit_block block;
+    while (sr_reader_left(blocks) > 0 && sr_audit_indexer_has_room(&indexer)) {
+        sr_check(sr_audit_block_read(blocks, &block));
+        SR_TRY(sr_audit_indexer_add(&indexer, &block, err));
+    }
+    sr_audit_indexer_finish(&indexer);
+    append_item(pages, &indexer.header);
+    append_item(pages, &indexer.postings);
+
+    struct sr_bytes postings = sr_buf_bytes(&indexer.postings);
+    struct sr_audit_page page = {.read = read_chunk, .arg = &postings};
+    SR_TRY(sr_audit_page_open(&page, sr_buf_bytes(&indexer.header), err));
+    SR_TRY(sr_audit_page_select_coverage(&page, true, err));
+    while (again.offset < blocks->offset && sr_audit_block_read(&again, &block)) {
+        /* The block before a selected one shows when the gap of a restore began. */
+        if (block.first == page.first || block.end.number == page.last ||
+            sr_audit_page_next(&page, block.first - 1) <= block.end.number + 1) {
+            sr_audit_block_pack(&block, excerpt);
+        }
+    }
+    return SR_OK;
+}
+
+int sr_audit_segment_index_build(struct sr_bytes blocks, uint8_t hash[SR_AUDIT_HASH_BYTES],
+                                 struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf pages = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf excerpt = {0};
+    struct sr_reader reader = sr_reader_of(blocks.data, blocks.size);
+    while (sr_reader_left(&reader) > 0) {
+        SR_TRY(add_page(&reader, &pages, &excerpt, err));
+    }
+    sr_buf_append(out, hash, SR_AUDIT_HASH_BYTES);
+    append_item(out, &excerpt);
+    sr_buf_append(out, pages.data, pages.size);
+    hash_index(sr_buf_bytes(out), hash);
+    return SR_OK;
+}
+
+int sr_audit_segment_index_search(struct sr_bytes index, uint8_t hash[SR_AUDIT_HASH_BYTES],
+                                  struct sr_audit_filters filters, struct sr_bytes *ret_excerpt,
+                                  struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(index.data, index.size);
+    uint8_t actual[SR_AUDIT_HASH_BYTES];
+    hash_index(index, actual);
+    if (memcmp(actual, hash, sizeof(actual)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "the index does not have the expected hash");
+    }
+    sr_read_copy(&reader, hash, SR_AUDIT_HASH_BYTES);
+    *ret_excerpt = read_item(&reader);
+    while (ret_excerpt->size > 0 && sr_reader_left(&reader) > 0) {
+        struct sr_bytes header = read_item(&reader);
+        struct sr_bytes postings = read_item(&reader);
+        struct sr_audit_page page = {.read = read_chunk, .arg = &postings};
+        SR_TRY(sr_audit_page_open(&page, header, err));
+        SR_TRY(sr_audit_page_select(&page, filters, err));
+        if (sr_audit_page_next(&page, page.first - 1) != UINT64_MAX) {
+            *ret_excerpt = (struct sr_bytes){0};
+        }
+    }
+    return SR_OK;
+}

@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes index pages, and searches the audit log with them. A block is omitted only if an
+ * authenticated page excludes it, so a missing page makes a search slower, but not incomplete.
+ */
+#include "storage/mvcc/audit/audit_index.h"
+
+#define KEY_BYTES 12
+/* One search call ends after it has this many bytes of blocks, or has read this many index rows. */
+#define SEARCH_BYTES ((size_t)256 * 1024)
+#define SEARCH_ROWS  384
+
+static MDB_val key_of(uint64_t last, size_t part, uint8_t out[KEY_BYTES])
+{
+    sr_put_u64(out, last);
+    sr_put_u32(out + 8, (uint32_t)part);
+    return (MDB_val){KEY_BYTES, out};
+}
+
+/* Finds the last entry of a page, or 0: the newest page with MDB_LAST, or with MDB_SET_RANGE the
+ * first that reaches entry @number. */
+static int find_page(const struct sr_audit_cursor *cursor, MDB_cursor_op op, uint64_t number,
+                     uint64_t *ret, struct sr_err *err)
+{
+    uint8_t bytes[KEY_BYTES];
+    MDB_val key = key_of(number, 0, bytes);
+    MDB_val value;
+    MDB_cursor *rows = NULL;
+    int code = mdb_cursor_open(cursor->txn, cursor->decryptor->lmdb->audit_index, &rows);
+    code = code == 0 ? mdb_cursor_get(rows, &key, &value, op) : code;
+    mdb_cursor_close(rows);
+    *ret = code == 0 && key.mv_size == KEY_BYTES ? sr_get_u64(key.mv_data) : 0;
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK
+                                             : sr_lmdb_failed(code, "read the audit index", err);
+}
+
+/* ---- Writing ---- */
+
+static int put_page(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_indexer *indexer,
+                    struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    struct sr_bytes plain = sr_buf_bytes(&indexer->header);
+    for (size_t part = 0; plain.size > 0; part++) {
+        uint8_t bytes[KEY_BYTES];
+        MDB_val key = key_of(indexer->last, part, bytes);
+        sr_buf_clear(&encrypted);
+        SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){bytes, KEY_BYTES},
+                                plain, &encrypted, err));
+        int code = mdb_put(txn, lmdb->audit_index, &key, &(MDB_val){encrypted.size, encrypted.data},
+                           MDB_APPEND);
+        if (code != 0) {
+            return sr_lmdb_failed(code, "write the audit index", err);
+        }
+        plain = sr_audit_chunk(sr_buf_bytes(&indexer->postings), part);
+    }
+    return SR_OK;
+}
+
+/* Adds the page that starts at @cursor, or notes how many bytes it lacks. */
+static int add_page(struct sr_lmdb *lmdb, struct sr_audit_cursor *cursor, struct sr_err *err)
+{
+    SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
+    while (indexer.bytes < sr_audit_page_bytes() && sr_audit_indexer_has_room(&indexer)) {
+        struct sr_audit_block block;
+        if (cursor->at.number == cursor->span.head.number) {
+            lmdb->audit_page_lacks = (int64_t)(sr_audit_page_bytes() - indexer.bytes);
+            return SR_OK;
+        }
+        SR_TRY(sr_audit_next(cursor, &block, err));
+        SR_TRY(sr_audit_indexer_add(&indexer, &block, err));
+    }
+    sr_audit_indexer_finish(&indexer);
+    return put_page(lmdb, cursor->txn, &indexer, err);
+}
+
+int sr_audit_index_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
+                         struct sr_err *err)
+{
+    if (memtable->audit == NULL || lmdb->audit_page_lacks > 0) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_decryptor_close) struct sr_decryptor decryptor;
+    sr_decryptor_init(&decryptor, lmdb);
+    decryptor.log_ahead.is_disabled = true; /* dirty pages are outside the map */
+    SR_AUTO(sr_audit_cursor_close)
+    struct sr_audit_cursor cursor = {.span = memtable->state.audit,
+                                     .decryptor = &decryptor,
+                                     .txn = txn,
+                                     .has_table = true,
+                                     .rows = {memtable->audit}};
+    uint64_t base = cursor.span.base.number;
+    uint64_t indexed = 0;
+    SR_TRY(find_page(&cursor, MDB_LAST, 0, &indexed, err));
+    SR_TRY(sr_audit_seek(&cursor, indexed > base ? indexed : base, err));
+    while (lmdb->audit_page_lacks <= 0) {
+        SR_TRY(add_page(lmdb, &cursor, err));
+    }
+    return SR_OK;
+}
+
+/* ---- Searching ---- */
+
+struct search {
+    struct sr_audit_cursor cursor; /* after the last block in @out */
+    struct sr_audit_filters filters;
+    uint64_t done; /* the entries up to this one have been searched */
+    uint64_t until;
+    struct sr_buf *out;
+    size_t rows; /* of the index that were read */
+    struct sr_audit_page page;
+    struct sr_buf header, chunk;
+    size_t chunk_number; /* SIZE_MAX: none */
+};
+
+static void search_close(struct search *search)
+{
+    sr_audit_cursor_close(&search->cursor);
+    sr_buf_wipe(&search->header);
+    sr_buf_wipe(&search->chunk);
+}
+
+static int read_row(struct search *search, uint64_t last, size_t part, struct sr_buf *plain,
+                    struct sr_err *err)
+{
+    const struct sr_audit_cursor *cursor = &search->cursor;
+    uint8_t bytes[KEY_BYTES];
+    MDB_val key = key_of(last, part, bytes);
+    MDB_val value = {0};
+    int code = mdb_get(cursor->txn, cursor->decryptor->lmdb->audit_index, &key, &value);
+    size_t size = value.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
+    search->rows++;
+    sr_buf_clear(plain);
+    if (code != 0 || size > SR_AUDIT_BLOCK_BYTES_MAX ||
+        sr_value_decrypt(cursor->decryptor, cursor->txn, SR_DOMAIN_AUDIT,
+                         (struct sr_bytes){bytes, KEY_BYTES},
+                         (struct sr_bytes){value.mv_data, value.mv_size},
+                         sr_buf_extend(plain, size), err) != SR_OK) {
+        return sr_audit_corrupt(err, last, "edited or deleted: a row of the audit index");
+    }
+    return SR_OK;
+}
+
+static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_err *err)
+{
+    struct search *search = arg;
+    if (number != search->chunk_number) {
+        SR_TRY(read_row(search, search->page.last, number + 1, &search->chunk, err));
+        search->chunk_number = number;
+    }
+    *ret = sr_buf_bytes(&search->chunk);
+    return SR_OK;
+}
+
+/* Returns the blocks of entry @number and of the entry before it, whose hash verifies it. */
+static int emit(struct search *search, uint64_t number, struct sr_err *err)
+{
+    struct sr_audit_cursor *cursor = &search->cursor;
+    if (number > cursor->at.number + 2) {
+        SR_TRY(sr_audit_seek(cursor, number - 2, err));
+    }
+    while (cursor->at.number < number) {
+        struct sr_audit_block block;
+        SR_TRY(sr_audit_next(cursor, &block, err));
+        sr_audit_block_pack(&block, search->out);
+    }
+    search->done = cursor->at.number;
+    return SR_OK;
+}
+
+static int emit_all(struct search *search, uint64_t last, struct sr_err *err)
+{
+    while (search->done < last && search->done < search->until &&
+           search->out->size < SEARCH_BYTES) {
+        SR_TRY(emit(search, search->done + 1, err));
+    }
+    return SR_OK;
+}
+
+static int emit_selected(struct search *search, struct sr_err *err)
+{
+    struct sr_audit_page *page = &search->page;
+    bool with_times = false;
+    for (size_t i = 0; i < search->filters.count; i++) {
+        with_times |= (search->filters.list[i]->since_ms | search->filters.list[i]->until_ms) != 0;
+    }
+    search->chunk_number = SIZE_MAX;
+    SR_TRY(sr_audit_page_select_coverage(page, with_times, err));
+    SR_TRY(sr_audit_page_select(page, search->filters, err));
+    while (search->out->size < SEARCH_BYTES) {
+        uint64_t next = sr_audit_page_next(page, search->done);
+        if (next == UINT64_MAX) {
+            search->done = page->last;
+            break;
+        }
+        SR_TRY(emit(search, next, err));
+    }
+    return SR_OK;
+}
+
+static int search_next_page(struct search *search, struct sr_err *err)
+{
+    struct sr_audit_page *page = &search->page;
+    uint64_t last = 0;
+    if (search->filters.count > 0 && search->cursor.has_table) {
+        SR_TRY(find_page(&search->cursor, MDB_SET_RANGE, search->done + 1, &last, err));
+    }
+    if (last <= search->done || last > search->until) {
+        return emit_all(search, UINT64_MAX, err);
+    }
+    SR_TRY(read_row(search, last, 0, &search->header, err));
+    SR_TRY(sr_audit_page_open(page, sr_buf_bytes(&search->header), err));
+    /* A page that is partly pruned may have lost the blocks that show its times. */
+    return page->first > search->done + 1 || page->first <= search->cursor.span.base.number
+               ? emit_all(search, last, err)
+               : emit_selected(search, err);
+}
+
+int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
+                    uint64_t until, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO(search_close)
+    struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
+                            .filters = filters,
+                            .out = out,
+                            .page = {.read = read_chunk, .arg = &search}};
+    uint64_t head = search.cursor.span.head.number;
+    search.until = until != 0 && until < head ? until : head;
+    SR_TRY(sr_audit_seek(&search.cursor, *after, err));
+    search.done = search.cursor.at.number;
+    SR_TRY(emit_all(&search, search.done + 1, err));
+    while (search.done < search.until && out->size < SEARCH_BYTES && search.rows < SEARCH_ROWS) {
+        SR_TRY(search_next_page(&search, err));
+    }
+    SR_TRY(emit(&search, search.done, err));
+    *after = search.done;
+    return SR_OK;
+}

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a search with the audit index has the results and warnings of a full scan, and is audited once."""
+
+import contextlib
+import os
+
+import pytest
+
+from harness import messages as m
+from harness.audit.cluster import INCOMPLETE, configure, now, status
+from harness.audit.report import Report
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
+from harness.erasure.cluster import call
+from harness.faults.inject import give_clocks, set_clock
+from harness.settings import reload
+
+
+def pad(cluster, megabytes):
+    """Adds entries that no search matches. An index page covers one megabyte."""
+    with cluster.wait_leader().channel() as channel:
+        for _ in range(int(35 * megabytes)):
+            call(channel, m.DeleteRangeRequest(key=b"pad/" + os.urandom(15000).hex().encode()))
+
+
+def flush(cluster):
+    for node in cluster.nodes:
+        assert node.stop() == 0
+    cluster.start()
+
+
+def compare(cluster, *words):
+    indexed, scanned = (cluster.strongroom(*words, *more, check=False) for more in ((), ("--full-scan",)))
+    assert (indexed.returncode, indexed.stdout) == (scanned.returncode, scanned.stdout), indexed.stderr
+    assert [line for line in indexed.stderr.splitlines() if "checking the entire log" not in line] == scanned.stderr.splitlines()
+    return indexed
+
+
+@pytest.fixture(scope="module")
+def indexed(tmp_path_factory):
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("index"), 1)) as cluster:
+        configure(cluster.nodes)
+        cluster.start()
+        for line in ("put person/1/a x --on-behalf-of nurse", "put person/10/a x", "get person/ --prefix", "get person/1/ --prefix",
+                     "get person/1/a/.sr-blob/ --prefix", "put ward/1 x"):
+            pad(cluster, 0.1)
+            cluster.strongroom(*line.split(), check=False)
+        pad(cluster, 0.1)
+        with cluster.nodes[0].channel() as channel:
+            create = m.WatchRequest(create_request=m.WatchCreateRequest(key=b"person/1/a")).SerializeToString()
+            next(channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([create]), timeout=WAIT_TIMEOUT_S))
+        pad(cluster, 0.1)
+        reload(cluster.nodes[0], {"audit.read_prefixes": ["person/", "ward/"]})
+        pad(cluster, 2)
+        cluster.middle = now()
+        cluster.put("person/1/a", "y")
+        pad(cluster, 2)
+        flush(cluster)
+        yield cluster
+
+
+@pytest.mark.parametrize("line, count", [
+    ("--key person/1/a", 6), ("--prefix person/1/", 6), ("--prefix person/1", 7), ("--prefix pe", 7), ("--key person/2/a", 1),
+    ("--on-behalf-of nurse", 1), ("--user app --operation put,watch", 5), ("--key person/1/a --since {}", 2),
+    ("--key person/1/a --until {}", 5)])
+def test_a_search_equals_a_full_scan(indexed, line, count):
+    assert len(compare(indexed, "audit", "search", *line.format(indexed.middle).split()).stdout.splitlines()) == count
+
+
+def test_gaps_are_found_with_the_index(indexed):
+    assert "not audited" in compare(indexed, "audit", "search", "--key", "ward/1").stderr
+
+
+def test_the_report_states_what_it_verified(indexed):
+    fast, full = (Report(indexed, "--prefix", "person/1/", *more) for more in ((), ("--full-scan",)))
+    fast.expect("log", "ok", "Only the blocks that the index selected")
+    full.expect("log", "ok", "The hash chain is intact")
+    for table in ("Calls", "Changes of the audit policy", "Changes of the policy, and pending actions"):
+        assert fast[table] == full[table] != []
+
+
+@pytest.mark.parametrize("line", ["search --key person/1/a", "search --key person/1/a --full-scan", "verify"])
+def test_one_pass_adds_one_entry(indexed, line):
+    before = status(indexed)["log"]["last"]
+    indexed.strongroom("audit", *line.split())
+    assert status(indexed)["log"]["last"] == before + 1
+
+
+def test_only_the_same_caller_continues_without_an_entry(indexed):
+    def added(channel, after, *metadata):
+        before = status(indexed)["log"]["last"]
+        channel.unary_unary("/strongroom.v1.Audit/Read")(bytes([8, after, 16, after + 1]), metadata=metadata, timeout=WAIT_TIMEOUT_S)
+        return status(indexed)["log"]["last"] - before
+    with indexed.nodes[0].channel() as channel:
+        assert [added(channel, after) for after in (60, 61, 62, 61, 70)] == [1, 0, 0, 1, 1]
+        assert added(channel, 71, ("on-behalf-of", "other")) == 1
+    with indexed.nodes[0].channel() as channel:
+        assert added(channel, 71) == 1
+
+
+def test_pages_with_wrong_times_are_reported(one_node):
+    [node] = one_node.nodes
+    give_clocks(one_node)
+    configure([node])
+    one_node.start()
+    for key, shift_s in ((b"behind", -7200), (b"ahead", 7200), (b"last", 0)):
+        set_clock(node, shift_s)
+        pad(one_node, 1.2)
+        with node.channel() as channel:
+            call(channel, m.PutRequest(key=key))
+        pad(one_node, 1.2)
+    flush(one_node)
+    for key, code in (("behind", INCOMPLETE), ("ahead", INCOMPLETE), ("last", 0)):
+        assert compare(one_node, "audit", "search", "--writes", "--key", key, "--since", "1h", "--until", now()).returncode == code
