@@ -15,11 +15,15 @@ from harness.faults.inject import give_clocks, set_clock
 from harness.settings import reload
 
 
-def pad(cluster, megabytes):
+def pad_through(channel, megabytes):
     """Adds entries that no search matches. An index page covers one megabyte."""
-    with cluster.wait_leader().channel() as channel:
-        for _ in range(int(35 * megabytes)):
-            call(channel, m.DeleteRangeRequest(key=b"pad/" + os.urandom(15000).hex().encode()))
+    for _ in range(int(35 * megabytes)):
+        call(channel, m.DeleteRangeRequest(key=b"pad/" + os.urandom(15000).hex().encode()))
+
+
+def pad(cluster, megabytes):
+    with cluster.nodes[0].channel() as channel:
+        pad_through(channel, megabytes)
 
 
 def flush(cluster):
@@ -102,12 +106,13 @@ def test_pages_with_wrong_times_are_reported(one_node):
     give_clocks(one_node)
     configure([node])
     one_node.start()
-    for key, shift_s in ((b"behind", -7200), (b"ahead", 7200), (b"last", 0)):
-        set_clock(node, shift_s)
-        pad(one_node, 1.2)
-        with node.channel() as channel:
+    with node.channel() as channel:
+        call(channel, m.PutRequest(key=b"first"))  # connects while the certificates are valid
+        for key, shift_s in ((b"behind", -7200), (b"ahead", 7200), (b"last", 0)):
+            set_clock(node, shift_s)
+            pad_through(channel, 1.2)
             call(channel, m.PutRequest(key=key))
-        pad(one_node, 1.2)
+            pad_through(channel, 1.2)
     flush(one_node)
     for key, code in (("behind", INCOMPLETE), ("ahead", INCOMPLETE), ("last", 0)):
         assert compare(one_node, "audit", "search", "--writes", "--key", key, "--since", "1h", "--until", now()).returncode == code
