@@ -424,6 +424,14 @@ groups:
           summary: A compaction was denied.
           description: "{{ $labels.member }} of {{ $labels.cluster }} denied a compaction, so the history grows."
           runbook_url: "docs/operations/alerts.md#strongroomcompactiondenied"
+      - alert: StrongroomCapacityLow
+        expr: strongroom_capacity_used_ratio * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A table in memory is almost full.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its capacity for {{ $labels.resource }}."
+          runbook_url: "docs/operations/alerts.md#strongroomcapacitylow"
       - alert: StrongroomShareExhausted
         expr: strongroom_share_used_ratio * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
         for: 5m

@@ -219,6 +219,9 @@ log:
 #   memtable_entries: 25000
 #   # The buffered changes are also flushed at this size, 64 KiB to 4 GiB. The node uses up to twice this much memory.
 #   memtable_bytes: 33554432
+#   # From this many subjects on, 1 to 16777216, the leader looks for those that neither the history nor a
+#   # backup has anymore, and removes them. Default: an eighth of the node's capacity.
+#   # sweep_min_subjects: 2097152
 #   # The database index is updated in batches of this many entries, 16 to 10000000. Larger batches write
 #   # less per change, but take 300 bytes of memory per entry and make startup slower.
 #   index_buffer_entries: 200000

@@ -23,6 +23,7 @@ enum sr_budget {
     SR_BUDGET_RESPONSES,
     SR_BUDGET_WATCHERS, /* a count */
     SR_BUDGET_WATCHED_KEYS,
+    SR_BUDGET_HIDDEN,
     SR_BUDGET_SUBJECTS, /* a count, like the next two */
     SR_BUDGET_REQUEST_IDS,
     SR_BUDGET_LEASES,

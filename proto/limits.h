@@ -56,7 +56,8 @@
 
 /* ---- Subjects that can be erased ---- */
 
-/* Subjects that ever had a key, including erased ones. Writes for further subjects are rejected. */
+/* Rows of the subject table, including those that only backups need. Writes for further subjects
+ * are rejected. */
 #define SR_SUBJECTS_MAX              (1u << 24)
 #define SR_SUBJECT_PATTERNS_MAX      16
 #define SR_SUBJECT_PATTERN_BYTES_MAX 127
@@ -69,8 +70,15 @@
 #define SR_ERASURES_LISTED_MAX 128
 /* Former key holders and locations of subject keys. Beyond this, the oldest are merged. */
 #define SR_KEY_COPIES_MAX 64
-/* The packed list of erasures in their grace period: about 6,000 with short names. */
-#define SR_HIDDEN_LIST_BYTES_MAX ((size_t)384 * 1024)
+/* The memory for erasures in their grace period: about 800,000 with UUIDs. */
+#define SR_HIDDEN_BYTES_MAX ((size_t)256 << 20)
+/* The bytes of a subject beyond this length count many times, which bounds the size of a page. */
+#define SR_HIDDEN_LONG_BYTES  256
+#define SR_HIDDEN_LONG_FACTOR 256
+/* Hidden subjects in one response. */
+#define SR_HIDDEN_LISTED_MAX 1000
+/* Rows that one command sweeps, or in which it starts grace periods. */
+#define SR_SUBJECT_BATCH_ROWS_MAX 4096
 
 /* ---- Leases ---- */
 

@@ -39,9 +39,26 @@ static void put_series(const struct sr_shares *shares, const char *name, share_v
     }
 }
 
+/* These resources have no gauges of their own, and old use counts for no identity. */
+static void put_capacities(struct sr_store *store, struct sr_buf *page)
+{
+    struct sr_space space = sr_store_space(store);
+    sr_exposition_header(page, "capacity_used_ratio",
+                         "How much of this node's capacity for a resource is in use.",
+                         SR_FAMILY_GAUGE);
+    for (enum sr_resource resource = SR_RESOURCE_SUBJECTS; resource <= SR_RESOURCE_HIDDEN;
+         resource++) {
+        SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
+        sr_labels_add(&labels, "resource", sr_resource_name(resource));
+        sr_exposition_real(page, "capacity_used_ratio", (const char *)labels.data,
+                           (double)space.totals[resource] / (double)space.capacities[resource]);
+    }
+}
+
 void sr_share_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 {
     const struct sr_shares *shares = sr_store_shares(node->store);
+    put_capacities(node->store, page);
     sr_exposition_header(page, "share_used_ratio",
                          "How much of its share of a resource an identity uses, if at least 0.1.",
                          SR_FAMILY_GAUGE);

@@ -28,6 +28,7 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
 
 void sr_backup_job_close(struct sr_backup_job *job)
 {
+    sr_key_uploader_close(&job->keys);
     sr_target_close(job->target);
     sr_target_close(job->keys.separate_target);
     job->target = job->keys.separate_target = NULL;

@@ -258,6 +258,7 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
         return;
     }
     sr_worker_close(&loop->worker);
+    sr_erasure_task_close(&loop->erasure);
     sr_controller_free(loop->controller);
     sr_free(loop);
 }

@@ -10,12 +10,16 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "proto/budgets.h"
 #include "proto/command.h"
 #include "proto/file_names.h"
+#include "proto/message.h"
 #include "storage/encryption/aead.h"
+#include "storage/erasure/subject_pages.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
@@ -23,8 +27,14 @@
 #define CHANGE_TIMEOUT_MS 5000
 /* Rounds between two warnings. */
 #define WARNING_INTERVAL_ROUNDS 60
-/* Keeps many simultaneously due erasures from delaying the controller's other work. */
-#define DESTRUCTIONS_PER_ROUND 16
+/* How long due erasures, and a sweep, may delay the controller's other work in each round. */
+#define EXPIRY_MS 500
+#define SWEEP_MS  100
+/* Sweeps run while the subject table has this fraction of its capacity, unless configured
+ * otherwise. */
+#define SWEEP_DIVISOR 8
+/* The pause after a sweep, for each of its steps: 5 minutes for a million subjects. */
+#define SWEEP_PAUSE_MS 1000
 
 static enum sr_api_error propose(const struct sr_controller_loop_options *node,
                                  const Strongroom__ErasureChange *change)
@@ -133,27 +143,94 @@ static void complete(const struct sr_controller_loop_options *node,
     }
 }
 
-/* Destroys the keys of subjects whose grace period has expired. */
-static void expire(const struct sr_controller_loop_options *node,
-                   const Strongroom__ErasureState *state)
+/* Destroys the key in @row if its grace period has expired. False: that failed. */
+static bool expire_row(const struct sr_controller_loop_options *node,
+                       const Strongroom__ErasureState *state, uint32_t row)
 {
     static char reason[] = "the grace period has expired";
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
-    uint8_t random[SR_KEY_BYTES];
-    SR_AUTO_WIPE(random);
-    unsigned left = DESTRUCTIONS_PER_ROUND;
-    destroy.reason = reason;
-    destroy.random = (ProtobufCBinaryData){sizeof(random), random};
-    for (size_t i = 0; left > 0 && i < state->n_hidden; i++) {
-        if (sr_grace_period_left_ms(state->hidden[i]) == 0) {
-            sr_random_bytes(random, sizeof(random));
-            destroy.subject = state->hidden[i]->subject;
-            change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY;
-            change.destroy = &destroy;
-            left = propose(node, &change) == SR_API_NONE ? left - 1 : 0;
+    const struct sr_hidden_subject *hidden =
+        sr_subjects_row_hidden(sr_store_subjects(node->store), row);
+    bool ok = true;
+    if (hidden != NULL && sr_grace_period_left_ms(state, hidden) == 0) {
+        Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
+        Strongroom__ErasureChange change = SR_ERASURE_CHANGE(DESTROY, destroy, &destroy);
+        uint8_t random[SR_KEY_BYTES];
+        SR_AUTO_WIPE(random);
+        sr_random_bytes(random, sizeof(random));
+        destroy.subject = sr_binary_from(hidden->prefix);
+        destroy.reason = reason;
+        destroy.random = (ProtobufCBinaryData){sizeof(random), random};
+        ok = propose(node, &change) == SR_API_NONE;
+    }
+    sr_hidden_subject_unref(hidden);
+    return ok;
+}
+
+/* Destroys the first due key, and the other due ones in its page, which is then rewritten only
+ * once. Returns whether to continue. */
+static bool expire_page(const struct sr_controller_loop_options *node, uint64_t until_ms)
+{
+    SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure_with(node->store, &hidden);
+    const struct sr_hidden_subject *first = sr_hidden_set_summary(hidden).first_due;
+    if (first == NULL || sr_grace_period_left_ms(state, first) > 0) {
+        return false;
+    }
+    uint32_t row = sr_subject_info_of(sr_store_subjects(node->store), first->prefix).row;
+    for (uint32_t i = 0; i < SR_SUBJECT_PAGE_ROWS; i++) {
+        if (!expire_row(node, state, row - row % SR_SUBJECT_PAGE_ROWS + i) ||
+            sr_clock_monotonic_ms() >= until_ms) {
+            return false;
         }
     }
+    return true;
+}
+
+/* Returns false when the sweep has ended or failed. */
+static bool sweep_step(struct sr_sweep *sweep, const struct sr_controller_loop_options *node)
+{
+    if (!sweep->is_scanned) {
+        int status = sr_sweep_scan(sweep, node->store, &(struct sr_err){0});
+        return status == SR_OK || status == SR_AGAIN;
+    }
+    SR_AUTO_PTR(sr_free) uint32_t *rows = sr_calloc(SR_SUBJECT_BATCH_ROWS_MAX, sizeof(*rows));
+    Strongroom__ErasureSweep command = STRONGROOM__ERASURE_SWEEP__INIT;
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(SWEEP, sweep, &command);
+    command.rows = rows;
+    sr_sweep_next(sweep, node->store, node->config->backup, &command);
+    return (command.n_rows == 0 || propose(node, &change) == SR_API_NONE) && sweep->rows > 0;
+}
+
+static bool is_sweep_due(const struct sr_erasure_task *task,
+                         const struct sr_controller_loop_options *node)
+{
+    uint64_t configured = node->config->unstable.sweep_min_subjects;
+    uint64_t min_rows = configured > 0 ? configured : sr_budget(SR_BUDGET_SUBJECTS) / SWEEP_DIVISOR;
+    return sr_subjects_rows(sr_store_subjects(node->store)) >= min_rows &&
+           sr_clock_monotonic_ms() >= task->next_sweep_ms;
+}
+
+static void sweep(struct sr_erasure_task *task, const struct sr_controller_loop_options *node)
+{
+    if (task->sweep.seen == NULL && !is_sweep_due(task, node)) {
+        return;
+    }
+    uint64_t started_ms = sr_clock_monotonic_ms();
+    bool continues = true;
+    while (continues && sr_clock_monotonic_ms() < started_ms + SWEEP_MS) {
+        continues = sweep_step(&task->sweep, node);
+        task->sweep_steps++;
+    }
+    if (!continues) {
+        task->next_sweep_ms = sr_clock_monotonic_ms() + task->sweep_steps * SWEEP_PAUSE_MS;
+        task->sweep_steps = 0;
+        sr_sweep_close(&task->sweep);
+    }
+}
+
+void sr_erasure_task_close(struct sr_erasure_task *task)
+{
+    sr_sweep_close(&task->sweep);
 }
 
 void sr_erasure_task_tick(struct sr_erasure_task *task,
@@ -175,7 +252,10 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
             complete(node, state);
         }
         if (info.is_leader) {
-            expire(node, state);
+            uint64_t until_ms = sr_clock_monotonic_ms() + EXPIRY_MS;
+            while (expire_page(node, until_ms)) {
+            }
+            sweep(task, node);
         }
     }
 }

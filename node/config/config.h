@@ -110,6 +110,7 @@ struct sr_config {
         uint64_t max_db_bytes;
         uint64_t memtable_entries;
         uint64_t index_buffer_entries;
+        uint64_t sweep_min_subjects; /* 0: depends on the memory */
         uint64_t memtable_bytes;
         unsigned tick_interval_ms;
         unsigned commit_delay_ms;

@@ -163,6 +163,7 @@ static const struct sr_config_key config_keys[] = {
     NUMBER("unstable.max_db_bytes", unstable.max_db_bytes, 64 * MIB, 64 * TIB, 0),
     NUMBER("unstable.memtable_entries", unstable.memtable_entries, 16, 1000000, SR_MEMTABLE_ENTRIES_MAX),
     NUMBER("unstable.memtable_bytes", unstable.memtable_bytes, 64 * KIB, 4 * GIB, (uint64_t)SR_MEMTABLE_BYTES_MAX),
+    NUMBER("unstable.sweep_min_subjects", unstable.sweep_min_subjects, 1, SR_SUBJECTS_MAX, 0),
     NUMBER("unstable.index_buffer_entries", unstable.index_buffer_entries, 16, 10000000, SR_INDEX_BUFFER_ENTRIES_MAX),
     {0}};
 /* clang-format on */

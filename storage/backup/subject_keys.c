@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Names, encrypts, and decrypts the subject keys object. It has its own random key, which is
+ * Names, encrypts, and decrypts the head of the subject keys. It has its own random key, which is
  * wrapped like that of an archive, and bound to its name.
  */
 #include "storage/backup/subject_keys.h"
@@ -17,18 +17,48 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
 
-#define LABEL  "strongroom subject keys 1"
-#define FOLDER "subjects"
+#define LABEL     "strongroom subject keys 1"
+#define FOLDER    "subjects"
+#define PAGE_WORD "-page"
+/* An entry of SubjectKeys.pages. */
+#define PAGE_ENTRY_BYTES (8 + SR_SHA256_BYTES)
 
 const char SR_OBJECT_ANY_SIGNER[] = "";
 
+void sr_key_pages_close(struct sr_key_pages *pages)
+{
+    if (pages->list != NULL) {
+        sr_secret_wipe(pages->list, pages->count * sizeof(*pages->list));
+    }
+    sr_free(pages->list);
+    *pages = (struct sr_key_pages){0};
+}
+
+void sr_key_pages_resize(struct sr_key_pages *pages, uint32_t count)
+{
+    struct sr_key_pages next = {sr_calloc(count + 1, sizeof(*next.list)), count};
+    for (uint32_t i = 0; i < count && i < pages->count; i++) {
+        next.list[i] = pages->list[i];
+    }
+    sr_key_pages_close(pages);
+    *pages = next;
+}
+
+/* ---- Names ---- */
+
 void sr_subject_keys_name(struct sr_subject_keys_name *name)
 {
+    char position[32];
+    if (name->page == SR_SUBJECT_HEAD) {
+        (void)snprintf(position, sizeof(position), "-%08" PRIx32 "-%016" PRIx64, name->point.epoch,
+                       name->index);
+    } else {
+        (void)snprintf(position, sizeof(position), PAGE_WORD "-%04" PRIx32, name->page);
+    }
     (void)snprintf(name->text, sizeof(name->text),
-                   FOLDER "/%016" PRIx64 "/%016" PRIx64 "-%08" PRIx32 "-%016" PRIx64 "-%08" PRIx32
-                          "-%016" PRIx64 ".srk",
-                   name->lineage, name->cluster_id, name->point.epoch, name->index,
-                   name->point.rows, name->key_tag);
+                   FOLDER "/%016" PRIx64 "/%016" PRIx64 "%s-%016" PRIx64 "-%016" PRIx64 ".%s",
+                   name->lineage, name->cluster_id, position, name->point.version, name->key_tag,
+                   name->page == SR_SUBJECT_HEAD ? "srk" : "srp");
 }
 
 /* Parses the number after the next character. */
@@ -43,11 +73,16 @@ static uint64_t parse_number(const char **at)
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 {
     const char *at = text + strnlen(text, strlen(FOLDER));
-    ret->lineage = parse_number(&at);
+    *ret = (struct sr_subject_keys_name){.lineage = parse_number(&at)};
     ret->cluster_id = parse_number(&at);
-    ret->point.epoch = (uint32_t)parse_number(&at);
-    ret->index = parse_number(&at);
-    ret->point.rows = (uint32_t)parse_number(&at);
+    if (strncmp(at, PAGE_WORD, strlen(PAGE_WORD)) == 0) {
+        at += strlen(PAGE_WORD);
+        ret->page = (uint32_t)parse_number(&at);
+    } else {
+        ret->point.epoch = (uint32_t)parse_number(&at);
+        ret->index = parse_number(&at);
+    }
+    ret->point.version = parse_number(&at);
     ret->key_tag = parse_number(&at);
     sr_subject_keys_name(ret);
     return strcmp(ret->text, text) == 0;
@@ -57,16 +92,18 @@ bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 
 /* A restored cluster checks its targets again. The members become its former key holders. */
 static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState erasure_state,
-                      struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
+                      struct sr_subjects *table, const struct sr_key_pages *pages,
+                      struct sr_buf *out, struct sr_err *err)
 {
     erasure_state.n_targets = 0;
     size_t size = strongroom__erasure_state__get_packed_size(&erasure_state);
-    sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
+    sr_buf_reserve(out, size + SR_SUBJECT_HEAD_BYTES + (size_t)pages->count * SR_KEY_BYTES +
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);
     sr_buf_append_u32(out, (uint32_t)size);
     sr_message_append(out, &erasure_state.base);
-    for (uint32_t first = 0; first <= point.rows; first += SR_SUBJECT_CHUNK_ROWS) {
-        SR_TRY(sr_subjects_pack(table, point, first, out, err));
+    SR_TRY(sr_subjects_pack(table, point, SR_SUBJECT_HEAD, out, err));
+    for (uint32_t i = 0; i < pages->count; i++) {
+        sr_buf_append(out, pages->list[i].key, SR_KEY_BYTES);
     }
     return SR_OK;
 }
@@ -86,7 +123,7 @@ static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *
                            err);
 }
 
-static int sign(const char *name, const struct sr_buf *wrapped,
+static int sign(const char *name, const struct sr_buf *wrapped, struct sr_bytes pages,
                 const struct sr_backup_secret *secret, const Strongroom__BackupCatalog *catalog,
                 struct sr_buf *file, struct sr_err *err)
 {
@@ -103,6 +140,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     body.object = object;
     body.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     body.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
+    body.pages = sr_binary_from(pages);
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
     sr_message_append(&payload, &body.base);
@@ -117,17 +155,25 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 {
     SR_AUTO(sr_buf_close) struct sr_buf wrapped = {0};
     SR_TRY(encrypt_plaintext(name, keyring, file, &wrapped, err));
-    return sign(name, &wrapped, keyring->secret, catalog, file, err);
+    return sign(name, &wrapped, (struct sr_bytes){0}, keyring->secret, catalog, file, err);
 }
 
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
-                         const struct sr_archive_keyring *keyring,
+                         const struct sr_key_pages *pages, const struct sr_archive_keyring *keyring,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
-    SR_TRY(pack_plain(name->point, *erasure_state, table, ret_file, err));
-    return sr_object_encrypt(name->text, keyring, catalog, ret_file, err);
+    SR_AUTO(sr_buf_close) struct sr_buf wrapped = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf entries = {0};
+    for (uint32_t i = 0; i < pages->count; i++) {
+        sr_buf_append_u64(&entries, pages->list[i].version);
+        sr_buf_append(&entries, pages->list[i].sha256, SR_SHA256_BYTES);
+    }
+    SR_TRY(pack_plain(name->point, *erasure_state, table, pages, ret_file, err));
+    SR_TRY(encrypt_plaintext(name->text, keyring, ret_file, &wrapped, err));
+    return sign(name->text, &wrapped, sr_buf_bytes(&entries), keyring->secret, catalog, ret_file,
+                err);
 }
 
 /* ---- Verifying and decrypting ---- */
@@ -188,9 +234,30 @@ static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_
                            file->data, err);
 }
 
+/* Reads the signed @entries, and moves the keys of their pages out of @plain, which may be NULL. */
+static int read_pages(struct sr_bytes entries, struct sr_buf *plain, struct sr_key_pages *ret,
+                      struct sr_err *err)
+{
+    size_t count = entries.size / PAGE_ENTRY_BYTES;
+    if (count > SR_SUBJECT_PAGES_MAX || (plain != NULL && plain->size < count * SR_KEY_BYTES)) {
+        return sr_err_set(err, SR_CORRUPT, "invalid list of pages");
+    }
+    sr_key_pages_close(ret);
+    sr_key_pages_resize(ret, (uint32_t)count);
+    for (size_t i = count; i-- > 0;) {
+        ret->list[i].version = sr_get_u64(entries.data + i * PAGE_ENTRY_BYTES);
+        memcpy(ret->list[i].sha256, entries.data + i * PAGE_ENTRY_BYTES + 8, SR_SHA256_BYTES);
+        if (plain != NULL) {
+            plain->size -= SR_KEY_BYTES;
+            memcpy(ret->list[i].key, plain->data + plain->size, SR_KEY_BYTES);
+        }
+    }
+    return SR_OK;
+}
+
 int sr_object_open(const char *name, const char *fingerprint,
                    const struct sr_archive_keyring *keyring, struct sr_buf *file,
-                   struct sr_err *err)
+                   struct sr_key_pages *ret_pages, struct sr_err *err)
 {
     size_t size = file->size < 4 ? 0 : sr_get_u32(file->data + file->size - 4);
     if (size > SR_SIGNED_BYTES_MAX || file->size < SR_AEAD_TAG_BYTES + size + 4) {
@@ -214,13 +281,15 @@ int sr_object_open(const char *name, const char *fingerprint,
     if (keyring != NULL) {
         SR_TRY(decrypt(body, signer, keyring, file, err));
     }
-    return SR_OK;
+    return ret_pages == NULL ? SR_OK
+                             : read_pages(sr_bytes_from(body->pages), keyring != NULL ? file : NULL,
+                                          ret_pages, err);
 }
 
 /* ---- At a target ---- */
 
 #define OBJECTS_MAX      65536
-#define OBJECT_BYTES_MAX ((size_t)SR_SUBJECTS_MAX * SR_SUBJECT_ROW_BYTES + SR_SIGNED_BYTES_MAX)
+#define OBJECT_BYTES_MAX ((size_t)1 << 30)
 
 static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
@@ -257,13 +326,29 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
     return list_with(sr_target_list_versions, target, lineage, list, err);
 }
 
+int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,
+                        struct sr_bytes file, struct sr_err *err)
+{
+    /* An object of this name has the same keys. */
+    const struct sr_target_put_options options = {
+        .replace = true, .single_request_bytes = file.size, .withdraw = true};
+    return sr_target_put_bytes(target, name->text, file.data, file.size, &options, err);
+}
+
 int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
                   const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
+{
+    return sr_subject_keys_get(target, name, fingerprint, keyring, ret, NULL, err);
+}
+
+int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
+                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
+                        struct sr_key_pages *ret_pages, struct sr_err *err)
 {
     sr_buf_wipe(ret);
     SR_TRY(sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err));
     ret->capacity = ret->size;
-    int status = sr_object_open(name, fingerprint, keyring, ret, err);
+    int status = sr_object_open(name, fingerprint, keyring, ret, ret_pages, err);
     if (status != SR_OK) {
         sr_buf_wipe(ret);
         (void)sr_err_prefix(err, "%s", name);

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Stores the subject keys at a target, in one small object next to the immutable backups. It serves
- * all backups up to its epoch. It is never locked, and never overwritten by another: a newer one
- * has a name that sorts later, so a late writer cannot replace it with an older one.
+ * Stores the subject keys at a target, next to the immutable backups, as a head and the pages that
+ * it lists (key_page.h). A head serves all backups up to its epoch. No object is locked, or
+ * overwritten by another: a newer head has a name that sorts later, so a late writer cannot replace
+ * it with an older one.
  *
- *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-ROWS-KEYTAG.srk      hexadecimal
+ *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-VERSION-KEYTAG.srk    a head; hexadecimal
+ *   subjects/LINEAGE/CLUSTER-page-NUMBER-VERSION-HASH.srp      a page
  *
- *   encrypted: size u32 and ErasureState, the table (storage/erasure/subject_table.h)
+ * A head has three sections:
+ *
+ *   encrypted: size u32 and ErasureState, the table's head (storage/erasure/subject_pages.h), and
+ *              the key of each page
  *   signed: SubjectKeys (proto/archive.proto)
  *   size of the signed section u32
  *
@@ -19,17 +24,39 @@
 #include "base/alloc.h"
 #include "proto/backup.pb-c.h"
 #include "storage/backup/manifest.h"
+#include "storage/encryption/curves.h"
+#include "storage/erasure/subject_pages.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/target/target.h"
 
 struct sr_subject_keys_name {
     uint64_t lineage;
     uint64_t cluster_id;
-    struct sr_subjects_point point;
-    uint64_t index;   /* of the log, at that point */
-    uint64_t key_tag; /* its upper half stands for the recovery keys, the rest for the cluster's */
+    uint32_t page;                  /* its number, or SR_SUBJECT_HEAD */
+    struct sr_subjects_point point; /* the name lacks the rows, and that of a page also the epoch */
+    uint64_t index;                 /* of the log, at that point */
+    /* Of a head, the upper half stands for the recovery keys, and the rest for the cluster's keys
+     * and history. Of a page, the start of its hash. */
+    uint64_t key_tag;
     char text[SR_TARGET_NAME_MAX];
 };
+
+/* What a head records of a page. */
+struct sr_key_page {
+    uint64_t version;
+    uint8_t sha256[SR_SHA256_BYTES]; /* of its object */
+    uint8_t key[SR_KEY_BYTES];
+};
+
+/* Zero it at first. */
+struct sr_key_pages {
+    struct sr_key_page *list;
+    uint32_t count;
+};
+
+/* Drops the last entries, or appends zeroed ones. */
+void sr_key_pages_resize(struct sr_key_pages *pages, uint32_t count);
+void sr_key_pages_close(struct sr_key_pages *pages); /* wipes and zeroes */
 
 /* Set the text of @name from its numbers. */
 void sr_subject_keys_name(struct sr_subject_keys_name *name);
@@ -61,22 +88,32 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 /* Used instead of a fingerprint by a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
 
-/* Builds the object @name from @erasure_state and @table, for the keys of @keyring, in the empty
+/* Builds the head @name from @erasure_state, @table, and its @pages, for the keys of @keyring, in
+ * the empty
  * @ret_file, which the caller wipes. @catalog provides the previous signers. SR_REJECTED: as for
  * sr_subjects_pack. SR_CRYPTO. */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
-                         const struct sr_archive_keyring *keyring,
+                         const struct sr_key_pages *pages, const struct sr_archive_keyring *keyring,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
 /* Verifies that @file is the object @name, signed by the key with @fingerprint or by a successor.
  * With @keyring, also decrypts it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the backup secret of
- * @keyring has been rotated. */
+ * @keyring has been rotated. @ret_pages is NULL, or as for sr_subject_keys_get. */
 int sr_object_open(const char *name, const char *fingerprint,
                    const struct sr_archive_keyring *keyring, struct sr_buf *file,
-                   struct sr_err *err);
+                   struct sr_key_pages *ret_pages, struct sr_err *err);
 /* Downloads the object into @ret, which the caller wipes, and does the same. */
 int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
                   const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err);
+
+/* The same for the head @name. With @keyring, @ret gets the encrypted section up to the keys of the
+ * pages. Otherwise those keys are zeros. */
+int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
+                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
+                        struct sr_key_pages *ret_pages, struct sr_err *err);
+/* Uploads a head or a page in one request. Returns the target's error. */
+int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,
+                        struct sr_bytes file, struct sr_err *err);
 
 #endif

@@ -1,3 +1,3 @@
 strongroom_library(sr_erasure
-    SOURCES subject_cipher.c subject_table.c
+    SOURCES hidden_set.c subject_cipher.c subject_index.c subject_pages.c subject_table.c subject_undo.c
     LINK sr_encryption)

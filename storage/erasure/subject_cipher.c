@@ -96,7 +96,9 @@ bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, 
     sr_random_bytes(nonce, sizeof(nonce));
 
     pthread_rwlock_rdlock(&cipher->table->lock);
-    subject.epoch = sr_subjects_epoch_of(cipher->table, subject.id);
+    const struct sr_subject_row *row = sr_subjects_row_of(cipher->table, subject.id);
+    bool is_ready = sr_subject_row_is_ready(row);
+    subject.epoch = sr_subjects_epoch_of(cipher->table, row);
     enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
     sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
     sr_gcm_set_key(cipher->gcm, key);
@@ -107,7 +109,7 @@ bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, 
     memcpy(end + NONCE_AT, nonce, sizeof(nonce));
     sr_put_u32(end + EPOCH_AT, subject.epoch);
     sr_put_u16(end + SIZE_AT, (uint16_t)subject_size);
-    return state == SR_SUBJECT_KNOWN;
+    return is_ready;
 }
 
 static bool decrypt_with(struct sr_gcm *gcm, const uint8_t *key, struct sr_bytes name,

@@ -32,7 +32,8 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
                                 struct sr_bytes ciphertext);
 
 /* Encrypts @value of the record @name, whose first @subject_size bytes are its subject. @out needs
- * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key already has a row. */
+ * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns false if a put of it needs sr_subjects_use.
+ */
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                         struct sr_bytes value, uint8_t *out);
 /* Decrypts @ciphertext to @out, which may alias it. SR_NOT_FOUND, without @err: the subject was

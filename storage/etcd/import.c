@@ -8,6 +8,7 @@
  * the new node compacts them at startup.
  */
 #include "storage/etcd/import.h"
+#include "storage/erasure/subject_pages.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -57,6 +58,7 @@ static void pack_erasure_state(const struct sr_import *import, struct sr_buf *ou
     sr_check(import->pattern_count <= SR_SUBJECT_PATTERNS_MAX);
     state.epoch = 1;
     state.key_epoch = 1;
+    state.clock_id = 1;
     state.cluster_id = import->staged.writer.cluster_id;
     sr_random_bytes(&state.lineage, sizeof(state.lineage));
     for (size_t i = 0; i < import->pattern_count; i++) {
@@ -88,8 +90,8 @@ static int subjects_open(struct etcd_subjects *subjects, const struct sr_import 
     sr_secret_wipe(random, sizeof(random));
     subjects->cipher = sr_subject_cipher_new(subjects->table);
     pack_erasure_state(import, &subjects->keys);
-    return sr_subjects_pack(subjects->table, sr_subjects_point(subjects->table), 0, &subjects->keys,
-                            err);
+    return sr_subjects_pack(subjects->table, sr_subjects_point(subjects->table), SR_SUBJECT_HEAD,
+                            &subjects->keys, err);
 }
 
 /* Encrypt the value of @version if its key has a subject. It is valid until the next call. */

@@ -26,7 +26,7 @@ struct flush {
     struct sr_state state;
     struct sr_compaction compaction;
     struct sr_index_buffer index_buffer;
-    struct sr_subject_file subject_file;
+    struct sr_subject_files subject_files;
     struct sr_buf scratch;
     size_t events_max; /* that compaction may process */
     bool may_remove;   /* no pin is held */
@@ -83,8 +83,8 @@ static int fill(struct flush *flush, struct sr_err *err)
                                  flush->may_remove, err));
         SR_TRY(sr_leases_write(store, flush->txn, flush->memtable, err));
         SR_TRY(sr_shares_write(store, flush->txn, err));
-        SR_TRY(sr_subject_file_write(store, flush->txn, flush->state.subjects, &flush->subject_file,
-                                     err));
+        SR_TRY(sr_subject_files_write(store, flush->txn, flush->state.subjects,
+                                      &flush->subject_files, err));
         SR_TRY(sr_system_records_write(store, flush->txn, flush->memtable->system_records, err));
     }
     SR_TRY(sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err));
@@ -123,7 +123,7 @@ static int commit(struct flush *flush, struct sr_err *err)
         sr_leases_written(store);
     }
     if (status == 0 && flush->memtable != NULL) {
-        sr_subject_file_committed(store, &flush->subject_file);
+        sr_subject_files_committed(store, &flush->subject_files);
     }
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "commit", err);
 }
@@ -193,6 +193,7 @@ static int write_transaction(struct flush *flush, struct sr_err *err)
     } else {
         mdb_txn_abort(flush->txn);
     }
+    sr_subject_files_close(&flush->subject_files);
     sr_value_txn_end(lmdb, status == SR_OK);
     if (status != SR_OK) {
         lmdb->digests = committed;
@@ -276,7 +277,7 @@ static int flush_steps(struct sr_store *store, bool with_memtable, size_t events
     while (again) {
         SR_TRY(flush_step(store, with_memtable, events_max, &again, err));
     }
-    return sr_subject_file_cleanup(store, err);
+    return sr_subject_files_cleanup(store, err);
 }
 
 int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,

@@ -126,8 +126,8 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
     SR_TRY(unpack_state(packed, ret_state, ret_compaction, ret_indexed, err));
     SR_TRY(read_leases_granted(decryptor, txn, &ret_state->leases_granted, err));
     SR_TRY(sr_audit_span_load(decryptor, txn, &ret_state->audit, err));
-    struct sr_subject_file file = {0};
-    SR_TRY(sr_subject_file_find(decryptor, txn, &file, err));
-    ret_state->subjects = file.point;
+    SR_AUTO(sr_subject_files_close) struct sr_subject_files files = {0};
+    SR_TRY(sr_subject_files_find(decryptor, txn, &files, err));
+    ret_state->subjects = files.point;
     return read_clock(decryptor, txn, &ret_state->requests, err);
 }

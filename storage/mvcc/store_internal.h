@@ -75,7 +75,7 @@ struct sr_store {
 
     /* Flush thread. */
     struct sr_compaction compaction;
-    struct sr_subject_file subject_file;
+    struct sr_subject_files subject_files;
     struct sr_system_record *durable_records[SR_SYSTEM_RECORDS]; /* what LMDB has */
     size_t idx_leaves; /* of the index in LMDB, at the last refresh */
     struct sr_decryptor decryptor;
@@ -150,8 +150,6 @@ SR_DEFINE_AUTO_PTR(sr_requests_free, struct sr_requests *);
 /* Load the accounts when the store opens, and write them on the flush thread. */
 int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
 int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
-/* Returns an upper bound of the packed list of hidden subjects. @erasure may be NULL. */
-int64_t sr_hidden_list_bytes(const struct sr_system_record *erasure);
 
 /* ---- implemented in storage/state/apply.c ---- */
 
@@ -202,10 +200,9 @@ struct sr_view {
     struct sr_subject_cipher *cipher;      /* NULL: none was needed yet */
     struct sr_system_record *dictionaries; /* a reference; NULL: there are none */
     struct sr_decompressor decompressor;
-    struct sr_system_record
-        *erasure;                /* a reference, for hidden.h; NULL: no subject was ever hidden */
-    struct sr_read_guard *guard; /* optional (hidden.h) */
-    bool shows_hidden;           /* set briefly by code that must read hidden records */
+    struct sr_system_record *erasure; /* a reference, for hidden.h; NULL: no subject is hidden */
+    struct sr_read_guard *guard;      /* optional (hidden.h) */
+    bool shows_hidden;                /* set briefly by code that must read hidden records */
     struct sr_buf *response_subjects; /* optional; collects the struct sr_subject of each value in a
                                          response */
     struct sr_err err;

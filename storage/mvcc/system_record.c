@@ -50,7 +50,7 @@ void sr_system_record_unref(struct sr_system_record *record)
         sr_dictionaries_free(record->dictionaries);
         sr_system_record_secret_unref(record->secret);
         sr_shared_unref(record->message);
-        sr_free(record->hidden);
+        sr_hidden_set_unref(record->hidden);
         sr_free(record);
     }
 }

@@ -29,7 +29,7 @@
 
 struct sr_decryptor;
 struct sr_dictionaries;
-struct sr_hidden;
+struct sr_hidden_set;
 struct sr_statehash;
 struct sr_store;
 
@@ -61,10 +61,10 @@ struct sr_system_record {
     /* Fields that the type's check computes once, for code that needs them on every command. */
     unsigned cached[SR_SYSTEM_CACHED_FIELDS];
     struct sr_system_record_secret *secret; /* a reference; NULL: there is none */
-    struct sr_hidden *hidden; /* of the erasure state (hidden.h); owned; may be NULL */
-    const void *message;      /* shared (proto/shared.h); NULL if the type has no descriptor */
     /* Of the dictionary state, in the order of its message (compression.h); owned. */
     struct sr_dictionaries *dictionaries;
+    struct sr_hidden_set *hidden; /* of the erasure state (hidden.h); a reference */
+    const void *message;          /* shared (proto/shared.h); NULL if the type has no descriptor */
     size_t size;
     uint8_t packed[];
 };

@@ -24,7 +24,7 @@
      (size_t)(SR_SESSIONS_MAX + SR_FAILED_LOGINS_MAX) * (SR_USER_NAME_BYTES_MAX + 80) +            \
      (size_t)SR_AUDIT_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) + 2 * SR_POLICY_BYTES_MAX +      \
      (size_t)SR_PENDING_ACTIONS_MAX * 1024 + (size_t)SR_REVOKED_MAX * 8 +                          \
-     SR_HIDDEN_LIST_BYTES_MAX + (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX +   \
+     (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX +                              \
      (size_t)SR_KEY_COPIES_MAX * (SR_ERASURE_TEXT_BYTES_MAX + 128) +                               \
      (size_t)SR_BACKUP_ENTRIES_MAX * (512 + SR_BACKUP_REASON_BYTES_MAX) + (size_t)256 * 1024)
 
@@ -120,6 +120,7 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     if (state->subjects.epoch > 0) {
         sr_buf_append_u32(out, state->subjects.epoch);
         sr_buf_append_u32(out, state->subjects.rows);
+        sr_buf_append_u64(out, state->subjects.version);
     }
 }
 
@@ -199,6 +200,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     if ((features & SR_SNAPSHOT_FLAG_SUBJECTS) != 0) {
         state->subjects.epoch = sr_read_u32(&reader);
         state->subjects.rows = sr_read_u32(&reader);
+        state->subjects.version = sr_read_u64(&reader);
         reader.failed |= state->subjects.epoch == 0;
     }
     if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_valid(&header)) {

@@ -15,9 +15,9 @@
  *                 with incompatible flag 4: leases ever granted u64, current leases u64;
  *                 with incompatible flag 64: base and head of the audit log, each number u64 and
  *                 hash 32;
- *                 with incompatible flag 256: epoch u32 and rows u32 of the subject keys
+ *                 with incompatible flag 256: epoch u32, rows u32, version u64 of the subjects
  *    'L' leases   see leases.h
- *    'S' subjects a chunk of their keys (storage/erasure/subject_table.h); never in a backup
+ *    'S' subjects one part of their table (storage/erasure/subject_pages.h); never in a backup
  *    'R' requests number u64, size u32 and record (storage/mvcc/dedup/request_record.h)
  *    'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
  *                 `request`, after the last request

@@ -21,11 +21,14 @@
 #include "storage/snapshot/requests.h"
 #include "storage/state/system_records.h"
 
+_Static_assert(SR_SUBJECT_PAGE_BYTES_MAX < SR_SNAPSHOT_CHUNK_BYTES_MAX, "a page is one chunk");
+
 struct sr_snapshot_reader {
     struct sr_store *store;
     struct sr_pin pin;
     bool pinned;
-    bool is_backup; /* omit cluster-local data */
+    struct sr_subjects_pin subjects_pin; /* held until their chunks are read */
+    bool is_backup;                      /* omit cluster-local data */
     uint64_t cluster_id;
     bool compacted; /* LMDB no longer has any version that is superseded at the point */
     struct sr_buf header;
@@ -118,6 +121,9 @@ static int pin_and_load(struct sr_store *store, struct sr_snapshot_reader *reade
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_pin_begin(store, &reader->pin, err));
     reader->pinned = true;
+    if (!reader->is_backup) {
+        sr_subjects_pin(store->subjects, &reader->subjects_pin);
+    }
     SR_TRY(sr_view_open(store, &view, err));
     return load_state(reader, view, err);
 }
@@ -160,6 +166,7 @@ void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
     if (reader->pinned) {
         sr_pin_end(reader->store, &reader->pin);
     }
+    sr_subjects_unpin(&reader->subjects_pin);
     sr_buf_wipe(&reader->chunk);
     sr_buf_wipe(&reader->header);
     sr_buf_close(&reader->leases);
@@ -360,13 +367,13 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
         return check_pin(reader, err);
     }
     struct sr_subjects_point point = reader->state.subjects;
-    uint64_t fragment =
-        after->chunk - 1 - lease_chunks; /* the keys of subjects follow the leases */
-    if (point.epoch > 0 && fragment <= point.rows / SR_SUBJECT_CHUNK_ROWS) {
+    uint64_t part = after->chunk - 1 - lease_chunks; /* the subjects follow the leases */
+    if (point.epoch > 0 && part <= sr_subjects_pages(point)) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
-        return sr_subjects_pack(reader->store->subjects, point,
-                                (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS, &reader->chunk, err);
+        return sr_subjects_pack(reader->store->subjects, point, (uint32_t)part, &reader->chunk,
+                                err);
     }
+    sr_subjects_unpin(&reader->subjects_pin);
     int status = SR_OK;
     do {
         status = fill_batch(reader, after, err);

@@ -234,7 +234,7 @@ static int put_subjects(struct sr_snapshot_writer *writer, struct sr_reader *rea
                         struct sr_err *err)
 {
     struct sr_store *store = writer->store;
-    int status = sr_subjects_unpack(store->subjects, writer->point.state.subjects.epoch,
+    int status = sr_subjects_unpack(store->subjects, writer->point.state.subjects,
                                     sr_read_bytes(reader, sr_reader_left(reader)), err);
     store->apply.subjects = sr_subjects_point(store->subjects);
     return status;

@@ -58,8 +58,9 @@ static int load(struct sr_store *store, struct sr_err *err)
     SR_TRY(sr_state_read(&store->decryptor, txn, &store->durable, &store->compaction,
                          &store->index_buffer.indexed, &store->lmdb.digests, err));
     SR_TRY(sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err));
+    SR_TRY(sr_subject_files_load(store, txn, err)); /* the erasure state refers to the table */
     SR_TRY(sr_system_records_load(store, txn, err));
-    SR_TRY(sr_subject_file_load(store, txn, err));
+    SR_TRY(sr_subject_files_cleanup(store, err));
     SR_TRY(sr_index_buffer_load(store, txn, err));
     store->frozen_index = store->durable.applied_index;
     store->apply = store->durable;
@@ -154,6 +155,7 @@ void sr_store_close(struct sr_store *store)
     sr_count_index_free(store->counts);
     sr_gaps_clear(&store->deleted_gaps);
     sr_gaps_clear(&store->compacted_gaps);
+    sr_subject_files_close(&store->subject_files);
     sr_subjects_free(store->subjects);
     sr_system_records_unref(store->system_records);
     sr_system_records_unref(store->published_records);

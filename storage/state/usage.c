@@ -44,7 +44,6 @@ static void measure(const struct sr_store *store, const Strongroom__Command *com
     const struct sr_audit_builder *builder = &store->apply_context->audit.builder;
     size_t audit_bytes = active->audit_bytes + (builder->count > 0 ? builder->bytes.size : 0);
     bool is_lease = command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE;
-    bool is_erasure = command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE;
     ret[SR_RESOURCE_DATABASE] =
         (int64_t)(active->version_bytes + active->dedup_bytes + active->leases_bytes + audit_bytes);
     ret[SR_RESOURCE_AUDIT] = (int64_t)audit_bytes;
@@ -52,7 +51,7 @@ static void measure(const struct sr_store *store, const Strongroom__Command *com
     ret[SR_RESOURCE_REQUEST_IDS] = (int64_t)sr_requests_count(store);
     ret[SR_RESOURCE_LEASES] = is_lease ? (int64_t)sr_lease_count(store) : 0;
     ret[SR_RESOURCE_HIDDEN] =
-        is_erasure ? sr_hidden_list_bytes(store->system_records[SR_SYSTEM_ERASURE]) : 0;
+        (int64_t)sr_hidden_set_summary(sr_subjects_hidden(store->subjects)).cost;
 }
 
 struct sr_usage sr_usage_begin(struct sr_store *store, const Strongroom__Command *command)

@@ -107,6 +107,7 @@ static void read_name(struct sr_bytes text)
 
 static void read_subject_keys(struct sr_bytes bytes)
 {
+    SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
     struct sr_subjects *table = sr_subjects_new();
     struct sr_buf file = {0};
     uint8_t key[SR_SIGNING_BYTES];
@@ -115,13 +116,17 @@ static void read_subject_keys(struct sr_bytes bytes)
     sr_check(sr_ed25519_public(seed, key, &err) == SR_OK);
     sr_fingerprint(key, fingerprint);
     sr_buf_append(&file, bytes.data, bytes.size);
-    (void)sr_object_open("", fingerprint, NULL, &file, &err);
+    (void)sr_object_open("", fingerprint, NULL, &file, NULL, &err);
     size_t sealed = file.size;
     sr_check(sr_signed_pack("strongroom subject keys 1", seed, bytes, &file, &err) == SR_OK);
     sr_buf_append_u32(&file, (uint32_t)(file.size - sealed));
-    (void)sr_object_open("", fingerprint, NULL, &file, &err);
-    if (sr_subjects_unpack(table, INT32_MAX, bytes, &err) == SR_OK) {
-        sr_check(sr_subjects_pack(table, sr_subjects_point(table), 0, &file, &err) == SR_OK);
+    (void)sr_object_open("", fingerprint, NULL, &file, &pages, &err);
+    if (sr_subjects_unpack(table, (struct sr_subjects_point){.epoch = INT32_MAX}, bytes, &err) ==
+        SR_OK) {
+        struct sr_subjects_point point = sr_subjects_point(table);
+        for (uint32_t part = 0; part <= sr_subjects_pages(point); part++) {
+            sr_check(sr_subjects_pack(table, point, part, &file, &err) == SR_OK);
+        }
     }
     sr_subjects_free(table);
     sr_buf_close(&file);

@@ -98,15 +98,15 @@ void report_key_rotation(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_BACKUP_SECRET);
 }
 
-static void list_hidden(struct report *report, const Strongroom__ErasureState *state)
+static void list_hidden(struct report *report, const Strongroom__V1__ErasureStatusResponse *status)
 {
-    if (state->n_hidden == 0) {
+    if (status->n_hidden == 0) {
         return;
     }
     json_t *rows =
         report_add_table(report, "Erasures in their grace period", "strongroom erase --status");
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        const Strongroom__HiddenSubject *hidden = state->hidden[i];
+    for (size_t i = 0; i < status->n_hidden; i++) {
+        const Strongroom__HiddenSubject *hidden = status->hidden[i];
         report_add_row(rows, "{so so so so}", "subject",
                        report_json_bytes(hidden->subject.data, hidden->subject.len), "requester",
                        report_json_text(hidden->requester), "requested",
@@ -114,9 +114,9 @@ static void list_hidden(struct report *report, const Strongroom__ErasureState *s
     }
     report_add_finding(
         report, REPORT_ATTENTION,
-        "Erasures in their grace period: %zu. These subjects are hidden, but their keys "
-        "still exist.",
-        state->n_hidden);
+        "Erasures in their grace period: %" PRIu64 ". These subjects are hidden, but their keys "
+        "still exist.%s",
+        status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
 }
 
 static void list_readable(struct report *report,
@@ -184,7 +184,7 @@ void report_erasure(struct report *report)
             "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.", copy->id,
             erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
     }
-    list_hidden(report, state);
+    list_hidden(report, status);
     list_readable(report, status);
     report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);

@@ -420,7 +420,7 @@ const struct command backup_commands[] = {
             OPTION(
                 "--force",
                 "after the grace period, continue although their backups may have writes and audit "
-                "entries that this cluster lacks"),
+                "entries that this cluster lacks. Subjects that only they have become unreadable"),
             OPTION("--take-over", "take a target although its owner may be running"),
             WAIT_TIMEOUT_OPTION("exit with 1 after this time; the members continue (default: 1h)")),
         REMOTE_OPTIONS),

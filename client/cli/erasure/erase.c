@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "client/cli/core/command.h"
+#include "client/cli/erasure/erase_list.h"
 #include "client/cli/erasure/erase_print.h"
 #include "client/cli/rpc/remote.h"
 #include "client/cli/util/output.h"
@@ -34,31 +35,79 @@ struct erase {
     bool assume_yes;
     bool cancels;
     bool confirms;
+    bool has_warned; /* of values that are older than their pattern */
     int64_t wait_seconds;
     const Strongroom__V1__ErasureStatusResponse *status; /* the latest */
     struct sr_err err;
 };
 
+static Strongroom__V1__ErasureStatusResponse *
+get_status(struct sr_remote *remote, ProtobufCBinaryData hidden_after, struct sr_err *err)
+{
+    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
+    request.hidden_after = hidden_after;
+    Strongroom__V1__ErasureStatusResponse *status =
+        (void *)sr_remote_call(remote, SERVICE "Status", REMOTE_READ, &request.base,
+                               &strongroom__v1__erasure_status_response__descriptor, NULL, err);
+    if (status != NULL && status->state == NULL) {
+        (void)sr_err_set(err, SR_FORMAT, "the response has no erasure state");
+        return NULL;
+    }
+    return status;
+}
+
 /* Fetches the erasure status, which invalidates earlier responses. */
 static bool fetch_status(struct erase *erase)
 {
-    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
     sr_arena_reset(&erase->remote->arena);
-    erase->status = (const Strongroom__V1__ErasureStatusResponse *)sr_remote_call(
-        erase->remote, SERVICE "Status", REMOTE_READ, &request.base,
-        &strongroom__v1__erasure_status_response__descriptor, NULL, &erase->err);
-    if (erase->status != NULL && erase->status->state == NULL) {
-        erase->status = NULL;
-        (void)sr_err_set(&erase->err, SR_FORMAT, "the response has no erasure state");
-    }
+    erase->status = get_status(erase->remote, (ProtobufCBinaryData){0}, &erase->err);
     return erase->status != NULL;
+}
+
+const Strongroom__V1__ErasureStatusResponse *
+erase_each_hidden(struct sr_remote *remote,
+                  void (*visit)(void *arg, const Strongroom__HiddenSubject *hidden), void *arg,
+                  struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf after = {0};
+    for (;;) {
+        sr_arena_reset(&remote->arena);
+        const Strongroom__V1__ErasureStatusResponse *page =
+            get_status(remote, (ProtobufCBinaryData){after.size, after.data}, err);
+        for (size_t i = 0; page != NULL && i < page->n_hidden; i++) {
+            visit(arg, page->hidden[i]);
+            sr_buf_clear(&after);
+            sr_buf_append(&after, page->hidden[i]->subject.data, page->hidden[i]->subject.len);
+        }
+        if (page == NULL || !page->more_hidden) {
+            return page;
+        }
+    }
+}
+
+static void print_hidden(void *list, const Strongroom__HiddenSubject *hidden)
+{
+    json_array_append_new(list, erase_print_hidden(hidden, false));
+}
+
+static int print_status(struct erase *erase)
+{
+    json_t *hidden = json_array();
+    erase->status = erase_each_hidden(erase->remote, print_hidden, hidden, &erase->err);
+    if (erase->status == NULL) {
+        json_decref(hidden);
+        return sr_remote_fail(erase->remote, &erase->err);
+    }
+    erase_print_status(erase->status, hidden);
+    return EXIT_DONE;
 }
 
 /* ---- Erasing ---- */
 
 /* Warns of the copies that this erasure cannot reach. Returns false if no pattern matches. */
-static bool warn_of_limits(const Strongroom__ErasureState *state, const char *subject)
+static bool warn_of_limits(struct erase *erase, const char *subject)
 {
+    const Strongroom__ErasureState *state = erase->status->state;
     size_t at = 0;
     while (at < state->n_patterns &&
            sr_subject_size(state->patterns[at]->text, sr_bytes_of(subject)) != strlen(subject)) {
@@ -67,7 +116,8 @@ static bool warn_of_limits(const Strongroom__ErasureState *state, const char *su
     if (at == state->n_patterns) {
         return false;
     }
-    if (state->patterns[at]->is_late) {
+    if (state->patterns[at]->is_late && !erase->cancels && !erase->has_warned) {
+        erase->has_warned = true;
         output_warning(
             "values that were written up to revision %" PRId64
             " are older than the pattern. If the subject has any, destroying its key "
@@ -77,20 +127,21 @@ static bool warn_of_limits(const Strongroom__ErasureState *state, const char *su
     return true;
 }
 
-static bool is_confirmed(const char *subject)
+/* Prompts the user to type @expected, which is @what. */
+static bool is_confirmed(const char *what, const char *expected)
 {
     char line[SR_KEY_BYTES_MAX + 2] = "";
     if (isatty(STDIN_FILENO) != 1) {
         return false;
     }
-    fputs("Once their key is destroyed, no backup can bring these records back.\nType the subject "
-          "again: ",
-          stderr);
+    fprintf(
+        stderr,
+        "Once their key is destroyed, no backup can bring these records back.\nType %s: ", what);
     if (fgets(line, sizeof(line), stdin) == NULL) {
         return false;
     }
     line[strcspn(line, "\n")] = 0;
-    return strcmp(line, subject) == 0;
+    return strcmp(line, expected) == 0;
 }
 
 /* Returns whether a restore from any target would see the request or cancellation of @key_epoch. */
@@ -174,27 +225,84 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
                           "the records are deleted, but their key is not destroyed everywhere yet");
 }
 
+/* Checks all @subjects and prompts the user, before any is changed. Returns the exit code. */
+static int check_subjects(struct erase *erase, char *const *subjects, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (!warn_of_limits(erase, subjects[i])) {
+            return output_failure(NAME, EXIT_USAGE,
+                                  "`" NAME
+                                  " --status` prints the patterns. A subject ends with a slash",
+                                  "no pattern matches the subject %s", subjects[i]);
+        }
+    }
+    char number[24];
+    char what[64];
+    (void)snprintf(number, sizeof(number), "%zu", count);
+    (void)snprintf(what, sizeof(what), "the number of subjects (%zu)", count);
+    if (erase->cancels || erase->assume_yes ||
+        (erase->subject != NULL ? is_confirmed("the subject again", erase->subject)
+                                : is_confirmed(what, number))) {
+        return EXIT_DONE;
+    }
+    return output_failure(NAME, EXIT_USAGE, "confirm it at a terminal, or use --yes",
+                          "nothing was erased");
+}
+
+static const char *method_of(const struct erase *erase)
+{
+    return erase->cancels    ? SERVICE "Cancel"
+           : erase->confirms ? SERVICE "Confirm"
+                             : SERVICE "Erase";
+}
+
+static int erase_listed(struct command_context *ctx, struct erase *erase, const char *path)
+{
+    SR_AUTO(erase_list_close) struct erase_list list = {0};
+    if (erase_list_read(&list, path, &erase->err) != SR_OK) {
+        return command_usage(ctx, "--from: %s", erase->err.text);
+    }
+    int code = check_subjects(erase, list.subjects, list.count);
+    code = code == EXIT_DONE ? erase_list_send(&list, ctx, method_of(erase), erase->reason) : code;
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    if (list.empty > 0 && !erase->cancels) {
+        output_warning("%zu subjects had no current records: check their spelling", list.empty);
+    }
+    if (list.skipped > 0) {
+        output_warning("%zu subjects were skipped, because they are not hidden: they may be "
+                       "visible, or already erased",
+                       list.skipped);
+    }
+    if (list.changed == 0) {
+        return output_failure(NAME, EXIT_FAILED, "`" NAME " --status` lists the hidden subjects",
+                              "nothing was changed");
+    }
+    output_result(NULL, "%s: %zu subjects with %" PRIu64 " records\n",
+                  erase->cancels     ? "canceled"
+                  : list.hidden == 0 ? "erased"
+                                     : "hidden",
+                  list.changed, list.records);
+    json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
+                               (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
+                               (json_int_t)list.skipped);
+    return list.hidden == 0 ? await_completion(erase, list.last_erasure, result)
+                            : await_targets(erase, list.key_epoch, result);
+}
+
 static int erase_subject(struct erase *erase)
 {
-    if (!erase->cancels && !warn_of_limits(erase->status->state, erase->subject)) {
-        return output_failure(NAME, EXIT_USAGE,
-                              "`" NAME
-                              " --status` prints the patterns. A subject ends with a slash",
-                              "no pattern matches this subject");
-    }
-    if (!erase->cancels && !erase->assume_yes && !is_confirmed(erase->subject)) {
-        return output_failure(NAME, EXIT_USAGE, "confirm it at a terminal, or use --yes",
-                              "nothing was erased");
+    int code = check_subjects(erase, &erase->subject, 1);
+    if (code != EXIT_DONE) {
+        return code;
     }
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
     request.subject = (ProtobufCBinaryData){strlen(erase->subject), (uint8_t *)erase->subject};
     request.reason = erase->reason;
-    const char *method = erase->cancels    ? SERVICE "Cancel"
-                         : erase->confirms ? SERVICE "Confirm"
-                                           : SERVICE "Erase";
     const Strongroom__V1__EraseResponse *response =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
-            erase->remote, method, REMOTE_CHANGE, &request.base,
+            erase->remote, method_of(erase), REMOTE_CHANGE, &request.base,
             &strongroom__v1__erase_response__descriptor, NULL, &erase->err);
     if (response != NULL && response->hidden != NULL) {
         if (!erase->cancels && response->hidden->records == 0) {
@@ -231,7 +339,8 @@ int erase_decide(struct command_context *ctx, bool confirms)
 static int record_wipe(struct command_context *ctx, struct erase *erase, const char *id)
 {
     int64_t number = 0;
-    if (!text_to_id(id, &number) || erase->reason == NULL || erase->subject != NULL) {
+    if (!text_to_id(id, &number) || erase->reason == NULL || erase->subject != NULL ||
+        option_is_set(ctx, "--from")) {
         return command_usage(
             ctx, "--wiped takes an ID from --status, with --reason and without SUBJECT");
     }
@@ -266,18 +375,19 @@ static int run_erase(struct command_context *ctx)
     if (wiped != NULL) {
         return record_wipe(ctx, &erase, wiped);
     }
-    if (only_status ? erase.subject != NULL : erase.subject == NULL || erase.reason == NULL) {
-        return command_usage(ctx, "specify either SUBJECT and --reason TEXT, or --status");
+    const char *path = option_text(ctx, "--from", NULL);
+    if (only_status + (erase.subject != NULL) + (path != NULL) != 1 ||
+        (!only_status && erase.reason == NULL)) {
+        return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT, or --status");
     }
     erase.remote = command_remote(ctx);
+    if (only_status) {
+        return print_status(&erase);
+    }
     if (!fetch_status(&erase)) {
         return sr_remote_fail(erase.remote, &erase.err);
     }
-    if (only_status) {
-        erase_print_status(erase.status);
-        return EXIT_DONE;
-    }
-    return erase_subject(&erase);
+    return path != NULL ? erase_listed(ctx, &erase, path) : erase_subject(&erase);
 }
 
 const struct command erase_commands[] = {
@@ -293,6 +403,8 @@ const struct command erase_commands[] = {
         "removed members, but the erasure is not complete until they are wiped.",
         OPTIONS(
             OPTION("--reason TEXT", "recorded permanently in the audit log; required with SUBJECT"),
+            OPTION("--from FILE",
+                   "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
             OPTION("--cancel", "make a hidden subject visible again"),
             OPTION("--confirm",
                    "destroy the key of a hidden subject now; the requester may not confirm"),

@@ -168,11 +168,10 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
     return list;
 }
 
-void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status)
+void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden)
 {
     const Strongroom__ErasureState *state = status->state;
     json_t *patterns = json_array();
-    json_t *hidden = json_array();
     json_t *pending = json_array();
     for (size_t i = 0; i < state->n_patterns; i++) {
         const Strongroom__SubjectPattern *pattern = state->patterns[i];
@@ -185,9 +184,6 @@ void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status)
     output_result(NULL, "%s%" PRIu64 " subjects, %" PRIu64 " erasures, %" PRIu64 " complete\n",
                   state->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,
                   state->erasures, state->completed);
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        json_array_append_new(hidden, erase_print_hidden(state->hidden[i], false));
-    }
     for (size_t i = 0; i < state->n_pending; i++) {
         json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
     }

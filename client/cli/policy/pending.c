@@ -54,8 +54,9 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
     return is_readable;
 }
 
-static void print_erasure(const Strongroom__HiddenSubject *hidden)
+static void print_erasure(void *count, const Strongroom__HiddenSubject *hidden)
 {
+    ++*(size_t *)count;
     json_t *id = json_stringn((const char *)hidden->subject.data, hidden->subject.len);
     output_result(print_head(id != NULL ? id : json_string("(not UTF-8: see erase --status)"),
                              "erasure", hidden->requester,
@@ -65,11 +66,8 @@ static void print_erasure(const Strongroom__HiddenSubject *hidden)
 
 static int list(struct command_context *ctx)
 {
-    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
-    const Strongroom__V1__ErasureStatusResponse *erasure =
-        command_call(ctx, "/strongroom.v1.Erasure/Status", REMOTE_READ, &request.base,
-                     &strongroom__v1__erasure_status_response__descriptor);
-    const Strongroom__V1__PolicyGetResponse *policy = policy_fetch(&ctx->remote, false, &ctx->err);
+    const Strongroom__V1__PolicyGetResponse *policy =
+        policy_fetch(command_remote(ctx), false, &ctx->err);
     bool is_readable = policy != NULL;
     for (size_t i = 0; is_readable && i < policy->state->n_pending; i++) {
         is_readable = print_action(policy->state, policy->state->pending[i], &ctx->err);
@@ -77,12 +75,11 @@ static int list(struct command_context *ctx)
     if (!is_readable) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    size_t hidden_count = erasure->state != NULL ? erasure->state->n_hidden : 0;
-    for (size_t i = 0; i < hidden_count; i++) {
-        print_erasure(erasure->state->hidden[i]);
+    size_t count = policy->state->n_pending;
+    if (erase_each_hidden(&ctx->remote, print_erasure, &count, &ctx->err) == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    output_result(NULL, "%s",
-                  policy->state->n_pending + hidden_count == 0 ? "no action is pending\n" : "");
+    output_result(NULL, "%s", count == 0 ? "no action is pending\n" : "");
     return EXIT_DONE;
 }
 

@@ -22,6 +22,7 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/erasure/erasure.h"
+#include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/subject_command.h"
 
 static const struct sr_config *config_of(const struct sr_api *api)
@@ -158,19 +159,43 @@ static void drop_retired(Strongroom__ErasureState *state, const Strongroom__Back
     state->n_previous_clusters = kept;
 }
 
+struct hidden_list {
+    Strongroom__HiddenSubject items[SR_HIDDEN_LISTED_MAX];
+    Strongroom__HiddenSubject *pointers[SR_HIDDEN_LISTED_MAX];
+};
+
+/* Lists the subjects of @set after @after in @response. The caller frees the result. */
+static struct hidden_list *list_hidden(const struct sr_hidden_set *set, struct sr_bytes after,
+                                       Strongroom__V1__ErasureStatusResponse *response)
+{
+    struct hidden_list *list = sr_alloc(sizeof(*list));
+    const struct sr_hidden_subject *next = sr_hidden_set_after(set, after);
+    for (size_t i = 0; next != NULL && i < SR_HIDDEN_LISTED_MAX; i++) {
+        list->items[i] = sr_grace_period_describe(response->state, next);
+        list->pointers[response->n_hidden++] = &list->items[i];
+        next = sr_hidden_set_after(set, next->prefix);
+    }
+    response->hidden = list->pointers;
+    response->more_hidden = next != NULL;
+    return list;
+}
+
 static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
-    (void)message;
+    ProtobufCBinaryData after =
+        ((const Strongroom__V1__ErasureStatusRequest *)message)->hidden_after;
     struct sr_store *store = api->env->store;
     Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
     Strongroom__V1__KeyHolder list[SR_KEY_HOLDERS_MAX];
     Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
     Strongroom__KeyCopy *former[SR_KEY_COPIES_MAX];
     struct sr_key_holders holders;
-    SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure(store);
+    SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
+    SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure_with(store, &hidden);
     SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
     response.state = state;
+    struct hidden_list *listed = list_hidden(hidden, sr_bytes_from(after), &response);
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     sr_erasure_holders(store, response.state, &holders);
     for (size_t i = 0; i < holders.count; i++) {
@@ -197,6 +222,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;
     api_reply(api, call, sr_store_revision(store), &response.base);
+    sr_free(listed);
 }
 
 static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes subject)
@@ -216,28 +242,23 @@ static bool is_same(ProtobufCBinaryData a, struct sr_bytes b)
 }
 
 static void query(struct sr_store *store, const Strongroom__ErasureState *state,
-                  struct sr_bytes name, Strongroom__V1__ErasureQueryResponse *ret)
+                  const struct sr_hidden_subject *hidden, struct sr_bytes name,
+                  Strongroom__V1__ErasureQueryResponse *ret)
 {
-    struct sr_subjects *subjects = sr_store_subjects(store);
-    struct sr_subject_cipher *cipher = sr_subject_cipher_new(subjects);
-    struct sr_subject subject = sr_subject_named(cipher, name);
-    uint32_t epoch = sr_subjects_last_erased_in(subjects, subject.id);
+    uint32_t epoch = sr_subject_info_of(sr_store_subjects(store), name).erased;
     /* The erasure may be newer than @state, or be one of those that it does not list. */
     bool is_pending =
         epoch > state->key_epoch || (state->unlisted_epoch != 0 && epoch >= state->unlisted_epoch);
 
-    sr_subject_cipher_free(cipher);
     for (size_t i = 0; i < state->n_pending; i++) {
         is_pending |= is_same(state->pending[i]->subject, name);
     }
     ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
                               : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        if (is_same(state->hidden[i]->subject, name)) {
-            ret->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
-            ret->due_ms = state->hidden[i]->due_ms;
-        }
+    if (hidden != NULL) {
+        ret->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+        ret->due_ms = sr_grace_period_describe(state, hidden).due_ms;
     }
 }
 
@@ -247,10 +268,12 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     ProtobufCBinaryData subject = ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
     struct sr_bytes name = {subject.data, subject.len};
     Strongroom__V1__ErasureQueryResponse response = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__INIT;
-    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+    SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_store_erasure_with(api->env->store, &hidden);
 
     if (is_subject(state, name)) {
-        query(api->env->store, state, name, &response);
+        query(api->env->store, state, sr_hidden_set_find(hidden, name), name, &response);
         api_reply(api, call, sr_store_revision(api->env->store), &response.base);
     } else {
         sr_call_fail_api(call, SR_API_NOT_A_SUBJECT);

@@ -21,7 +21,6 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/secret.h"
 #include "proto/command.h"
 #include "storage/state/backup/backups.h"
 
@@ -37,7 +36,8 @@ struct round {
     bool thorough;
     bool is_superseded;
     bool is_last;
-    bool is_held; /* rollback or clone detected: nothing is deleted */
+    bool must_purge; /* an erasure waits for this round */
+    bool is_held;    /* rollback or clone detected: nothing is deleted */
     const Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
@@ -73,6 +73,27 @@ static int track_max_revision(void *arg, const struct sr_target_object *object, 
     return SR_OK;
 }
 
+/* Finds the highest revision of the full backups, and of the incremental ones that follow those in
+ * the catalog. */
+static int find_max_revision(const struct round *round, int64_t *revision, struct sr_err *err)
+{
+    const struct sr_key_uploader *uploader = round->uploader;
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(round->catalog, uploader->config->name, SR_ARCHIVE_INCREMENTAL);
+    uint64_t id =
+        sr_backup_prefix_id(round->catalog, uploader->config->name, round->desired.cluster_id);
+    uint64_t first = chain != NULL ? chain->last_sequence / SR_BLOCK_SEQUENCES : 0;
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    int64_t before = -1;
+    for (uint64_t block = first; block <= first + 1 || *revision > before; block++) {
+        before = *revision;
+        sr_object_block_prefix(id, block, prefix);
+        SR_TRY(sr_target_list(uploader->target, prefix, track_max_revision, revision, err));
+    }
+    sr_object_prefix(id, SR_ARCHIVE_FULL, prefix);
+    return sr_target_list(uploader->target, prefix, track_max_revision, revision, err);
+}
+
 static bool has_reached(const struct round *round, uint64_t index, int64_t revision)
 {
     const struct sr_store *store = round->uploader->context->store;
@@ -97,13 +118,9 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
     static const char text[] = "The cluster was rolled back: see docs/operations/erasure.md.\n";
     struct sr_key_uploader *uploader = round->uploader;
     struct sr_subject_keys_name hold = {.lineage = round->desired.lineage};
-    char prefix[SR_OBJECT_NAME_BYTES_MAX];
     int64_t revision = 0;
-    (void)snprintf(
-        prefix, sizeof(prefix), "%016" PRIx64 "/",
-        sr_backup_prefix_id(round->catalog, uploader->config->name, round->desired.cluster_id));
     if (!uploader->history_checked) {
-        SR_TRY(sr_target_list(uploader->target, prefix, track_max_revision, &revision, err));
+        SR_TRY(find_max_revision(round, &revision, err));
     }
     if (!has_reached(round, index, revision)) {
         SR_TRY(catch_up(round, err));
@@ -136,6 +153,7 @@ static int check_list(struct round *round, struct sr_err *err)
 static int round_list(struct round *round, struct sr_err *err)
 {
     SR_TRY(sr_subject_keys_list(round->key_target, round->desired.lineage, &round->list, err));
+    sr_page_cache_keep_listed(&round->uploader->pages, round->desired.cluster_id, &round->list);
     return check_list(round, err);
 }
 
@@ -193,42 +211,83 @@ static int confirm_location(struct round *round, struct sr_err *err)
 
 /* ---- Removing ---- */
 
-/* An object of the current epoch has no erased key, so it may stay if it is locked. */
-static bool is_older(const struct round *round, const struct sr_subject_keys_name *name)
+/* Whether uploader->stored replaces the head @name. One of the current epoch has no erased key, so
+ * it may stay if it is locked, or for other recovery keys. But old pages would stay with it. */
+static bool is_older_head(const struct round *round, const struct sr_subject_keys_name *name)
 {
     const struct sr_subject_keys_name *stored = &round->uploader->stored;
-    return !round->is_held && name->cluster_id == stored->cluster_id &&
-           (name->point.epoch < stored->point.epoch ||
-            (!round->uploader->is_locked && round_owns(round, name) &&
-             strcmp(name->text, stored->text) < 0));
+    return name->point.epoch < stored->point.epoch ||
+           (round->must_purge && name->point.version < stored->point.version) ||
+           (!round->uploader->is_locked && round_owns(round, name) &&
+            strcmp(name->text, stored->text) < 0);
 }
 
-/* Whether the list has an object that uploader->stored replaces. */
-static bool round_has_older(const struct round *round)
+/* Whether no head that stays, or is yet to come, has the page @name. Each page of a later head is
+ * in uploader->stored, or has a later version. */
+static bool is_older_page(const struct round *round, const struct sr_subject_keys_name *name)
+{
+    uint64_t version = round->uploader->stored.point.version;
+    if (name->point.version > version ||
+        sr_key_pages_include(&round->uploader->stored_pages, name)) {
+        return false;
+    }
+    for (size_t i = 0; i < round->list.count; i++) {
+        const struct sr_subject_keys_name *head = &round->list.names[i];
+        if (head->page == SR_SUBJECT_HEAD && head->cluster_id == name->cluster_id &&
+            head->point.version >= name->point.version && head->point.version < version &&
+            !is_older_head(round, head)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_older(const struct round *round, const struct sr_target *target,
+                     const struct sr_subject_keys_name *name)
+{
+    const struct sr_subject_keys_name *stored = &round->uploader->stored;
+    if (round->is_held || name->cluster_id != stored->cluster_id) {
+        return false;
+    }
+    if (target != round->key_target) { /* the keys have moved away from there */
+        return name->point.epoch <= stored->point.epoch &&
+               name->point.version <= stored->point.version &&
+               (round->must_purge || !round->uploader->is_locked);
+    }
+    return name->page == SR_SUBJECT_HEAD ? is_older_head(round, name) : is_older_page(round, name);
+}
+
+/* Whether the list, which is that of @target, has an object that uploader->stored replaces. */
+static bool round_has_older(const struct round *round, const struct sr_target *target)
 {
     for (size_t i = 0; i < round->list.count; i++) {
-        if (is_older(round, &round->list.names[i])) {
+        if (is_older(round, target, &round->list.names[i])) {
             return true;
         }
     }
     return false;
 }
 
+/* The heads of a cluster sort before its pages, so a head that stays keeps its pages. */
 static void remove_older(struct round *round, struct sr_target *target, struct sr_err *problem)
 {
+    const struct sr_subject_keys_name *stored = &round->uploader->stored;
     bool proceed = true;
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *name = &round->list.names[i];
         struct sr_err err = {0};
         round->is_held |= name->cluster_id == 0; /* it sorts first */
-        if (name->cluster_id != round->desired.cluster_id ||
-            (is_older(round, name) && name->point.rows > round->uploader->stored.point.rows)) {
+        bool is_own = name->cluster_id == round->desired.cluster_id;
+        bool has_diverged = is_own && name->page == SR_SUBJECT_HEAD && is_older_head(round, name) &&
+                            name->point.version > stored->point.version;
+        proceed = proceed && !has_diverged;
+        if (!is_own || has_diverged) {
             (void)sr_err_set(
                 problem, SR_EXISTS,
                 "related cluster %016" PRIx64
                 " also stores keys at this target (see strongroom backup adopt): %s/%s",
                 name->cluster_id, sr_target_title(target), name->text);
-        } else if (proceed && is_older(round, name)) {
+        } else if (proceed && is_older(round, target, name)) {
             int status = sr_target_remove(target, name->text, &err);
             proceed = status == SR_OK || status == SR_NOT_FOUND;
             if (!proceed) {
@@ -264,7 +323,7 @@ static int purge_versions(struct round *round, struct sr_target *target, struct 
             SR_TRY(check_list(round, err));
         }
         remove_older(round, target, problem);
-        if (problem->status != SR_OK || !round_has_older(round)) {
+        if (problem->status != SR_OK || !round_has_older(round, target)) {
             return SR_OK;
         }
     }
@@ -288,13 +347,12 @@ static void round_sweep(struct round *round, struct sr_err *problem)
 {
     struct sr_key_uploader *uploader = round->uploader;
     struct sr_err err = {0};
-    bool must_purge = round->holders.on_members > last_confirmed(uploader, round->erasure_state);
     remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
-    if (must_purge) {
+    if (round->must_purge) {
         purge(round, round->key_target, problem);
     }
     /* The keys may have been stored beside the backups before. */
-    if (uploader->separate_target != NULL && must_purge) {
+    if (uploader->separate_target != NULL && round->must_purge) {
         purge(round, uploader->target, problem);
     } else if (uploader->separate_target != NULL &&
                sr_subject_keys_list(uploader->target, round->desired.lineage, &round->list,
@@ -307,33 +365,27 @@ static void round_sweep(struct round *round, struct sr_err *problem)
             "the cluster was rolled back or cloned: %s has keys unknown to it, so none are deleted",
             sr_target_title(round->key_target));
     }
-    if (must_purge && problem->status == SR_OK && confirm_location(round, &err) != SR_OK) {
+    if (round->must_purge && problem->status == SR_OK && confirm_location(round, &err) != SR_OK) {
         *problem = err;
     }
 }
 
 /* ---- Starting a round ---- */
 
-/* Computes the name of the object that this node would write. The name also depends on the epoch
- * key, because after a rollback of all disks an epoch can recur with a different key. */
+/* Computes the name of the head that this node would write. It depends on the tag of the epoch,
+ * because after a rollback of all disks an epoch can recur with other keys. */
 static int start_round(struct round *round, struct sr_err *err)
 {
     const struct sr_backup_context *context = round->uploader->context;
-    struct sr_subject empty_subject = {.epoch = round->desired.point.epoch};
-    uint8_t key[SR_KEY_BYTES];
     sr_erasure_holders(context->store, round->erasure_state, &round->holders);
     SR_TRY(sr_store_backup_secret(context->store, &round->secret, err));
     round->catalog = sr_store_catalog(context->store);
-    if (sr_subjects_find(sr_store_subjects(context->store), &empty_subject, key) !=
-        SR_SUBJECT_NEW) {
-        return superseded(round, err);
-    }
     sr_fingerprint(round->secret->public_key, round->fingerprint);
     round->desired.lineage = round->erasure_state->lineage;
     round->desired.cluster_id = context->cluster_id;
-    round->desired.key_tag = (uint64_t)sr_get_u32(context->recovery_keys_id) << 32 |
-                             (sr_get_u32(key) ^ sr_get_u32(round->secret->wrapping_key_id));
-    sr_secret_wipe(key, sizeof(key));
+    round->desired.key_tag =
+        (uint64_t)sr_get_u32(context->recovery_keys_id) << 32 |
+        (round->erasure_state->epoch_tag ^ sr_get_u32(round->secret->wrapping_key_id));
     sr_subject_keys_name(&round->desired);
     if (!round->uploader->probed) {
         SR_TRY(sr_target_probe(round->key_target, false, err));
@@ -342,7 +394,7 @@ static int start_round(struct round *round, struct sr_err *err)
     return SR_OK;
 }
 
-/* ---- The newest object ---- */
+/* ---- The newest head ---- */
 
 static int read_back(struct round *round, const struct sr_subject_keys_name *name,
                      struct sr_err *err)
@@ -350,16 +402,21 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
     struct sr_archive_keyring keyring = {.secret = round->secret};
     struct sr_target_object object;
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
-    SR_TRY(sr_object_get(round->key_target, name->text, round->fingerprint,
-                         name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys, err));
+    SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
+    SR_TRY(sr_subject_keys_get(round->key_target, name->text, round->fingerprint,
+                               name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys,
+                               &pages, err));
     sr_buf_wipe(&keys); /* before the next request, which may be slow */
+    SR_TRY(sr_page_cache_verify(&round->uploader->pages, round->key_target, name, &pages, err));
     SR_TRY(sr_target_head(round->key_target, name->text, &object, err));
     round->uploader->stored = *name;
+    sr_key_pages_close(&round->uploader->stored_pages);
+    round->uploader->stored_pages = SR_TAKE(pages);
     round->uploader->is_locked = object.retain_until_ms != 0;
     return SR_OK;
 }
 
-/* Sets uploader->stored to the newest intact object that is not from a past epoch, or to zeros. */
+/* Sets uploader->stored to the newest intact head that is not from a past epoch, or to zeros. */
 static int find_newest(struct round *round, struct sr_err *err)
 {
     struct sr_key_uploader *uploader = round->uploader;
@@ -370,15 +427,19 @@ static int find_newest(struct round *round, struct sr_err *err)
     }
     for (size_t i = round->list.count; i > 0; i--) {
         const struct sr_subject_keys_name *name = &round->list.names[i - 1];
-        if (!round_owns(round, name) || name->point.epoch < round->desired.point.epoch ||
+        if (name->page != SR_SUBJECT_HEAD || !round_owns(round, name) ||
+            name->point.epoch < round->desired.point.epoch ||
             (round->is_held &&
              (name->key_tag != round->desired.key_tag || name->index > round->desired.index))) {
             continue;
         }
-        /* Read the object again before older ones are deleted. */
-        bool is_known = !round->thorough && (!round_has_older(round) || uploader->is_locked) &&
+        /* Read the head again before older ones are deleted. */
+        bool is_known = !round->thorough &&
+                        (!round_has_older(round, round->key_target) || uploader->is_locked) &&
                         strcmp(name->text, uploader->stored.text) == 0;
-        int read = is_known ? SR_OK : read_back(round, name, err);
+        int read = is_known ? sr_page_cache_verify(&uploader->pages, round->key_target, name,
+                                                   &uploader->stored_pages, err)
+                            : read_back(round, name, err);
         if (read != SR_CORRUPT && read != SR_LIMIT) {
             return read == SR_NOT_FOUND ? superseded(round, err) : read;
         }
@@ -396,7 +457,7 @@ static bool is_up_to_date(const struct round *round)
     return stored->point.epoch == round->desired.point.epoch &&
            stored->key_tag == round->desired.key_tag &&
            (!round->thorough || round->uploader->is_locked ||
-            stored->point.rows >= round->desired.point.rows);
+            stored->point.version >= round->desired.point.version);
 }
 
 static int put_keys(struct round *round, struct sr_err *err)
@@ -404,25 +465,34 @@ static int put_keys(struct round *round, struct sr_err *err)
     const struct sr_backup_context *context = round->uploader->context;
     const struct sr_archive_keyring keyring = sr_backup_keyring(context, round->secret);
     SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
-    int status = sr_subject_keys_pack(&round->desired, round->erasure_state,
-                                      sr_store_subjects(context->store), &keyring, round->catalog,
-                                      &file, err);
-    SR_TRY(status == SR_REJECTED ? superseded(round, err) : status);
-    /* An object of this name has the same keys. */
-    const struct sr_target_put_options options = {
-        .replace = true, .single_request_bytes = file.size, .withdraw = true};
-    status = sr_target_put_bytes(round->key_target, round->desired.text, file.data, file.size,
-                                 &options, err);
-    /* Another member may have cleaned it up. */
-    return status == SR_NOT_FOUND ? superseded(round, err) : status;
+    struct sr_subjects *table = sr_store_subjects(context->store);
+    struct sr_page_cache *pages = &round->uploader->pages;
+    SR_TRY(sr_page_cache_upload(pages, round->key_target, &round->desired, table, err));
+    SR_TRY(sr_subject_keys_pack(&round->desired, round->erasure_state, table, &pages->packed,
+                                &keyring, round->catalog, &file, err));
+    return sr_subject_keys_put(round->key_target, &round->desired, sr_buf_bytes(&file), err);
+}
+
+/* Whether the table has changed by more than the round's pin keeps. */
+static bool is_point_destroyed(const struct round *round)
+{
+    uint64_t version;
+    return sr_subjects_part_version(sr_store_subjects(round->uploader->context->store),
+                                    round->desired.point, SR_SUBJECT_HEAD, &version, NULL) != SR_OK;
 }
 
 static int upload_keys(struct round *round, struct sr_err *err)
 {
     round->uploader->stored = (struct sr_subject_keys_name){0};
-    SR_TRY(put_keys(round, err));
+    int status = put_keys(round, err);
+    /* SR_NOT_FOUND: another member has cleaned up the unfinished upload. */
+    if (status == SR_NOT_FOUND || (status == SR_REJECTED && is_point_destroyed(round))) {
+        return superseded(round, err);
+    }
+    SR_TRY(status);
     SR_TRY(find_newest(round, err));
     if (strcmp(round->uploader->stored.text, round->desired.text) < 0) {
+        round->is_superseded = true; /* another member may have replaced a page after the listing */
         return sr_err_set(err, SR_CORRUPT, "failed to read back %s", round->desired.text);
     }
     return SR_OK;
@@ -473,6 +543,8 @@ static int update_target(struct round *round, struct sr_err *problem, struct sr_
 {
     SR_TRY(start_round(round, err));
     SR_TRY(record_location(round, err));
+    round->must_purge =
+        round->holders.on_members > last_confirmed(round->uploader, round->erasure_state);
     SR_TRY(find_newest(round, err));
     if (!is_up_to_date(round) && strcmp(round->uploader->stored.text, round->desired.text) < 0) {
         SR_TRY(upload_keys(round, err));
@@ -491,9 +563,20 @@ static int run_round(struct round *round, struct sr_err *err)
     return status;
 }
 
+void sr_key_uploader_close(struct sr_key_uploader *uploader)
+{
+    uploader->stored = (struct sr_subject_keys_name){0};
+    sr_key_pages_close(&uploader->stored_pages);
+    sr_key_pages_close(&uploader->pages.packed);
+    sr_key_pages_close(&uploader->pages.verified);
+}
+
 int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, struct sr_err *err)
 {
     struct sr_store *store = uploader->context->store;
+    if (thorough) {
+        sr_key_pages_close(&uploader->pages.verified);
+    }
     for (int tries = 1;; tries++) {
         struct round round = {.uploader = uploader,
                               .key_target = uploader->separate_target != NULL
@@ -501,11 +584,12 @@ int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, stru
                                                 : uploader->target,
                               .is_last = tries == ROUNDS_MAX,
                               .thorough = thorough};
-        sr_subjects_export_begin(sr_store_subjects(store));
+        struct sr_subjects_pin pin;
+        sr_subjects_pin(sr_store_subjects(store), &pin);
         round.erasure_state =
             sr_store_erasure_at(store, &round.desired.point, &round.desired.index);
         int status = round.desired.point.epoch == 0 ? SR_OK : run_round(&round, err);
-        sr_subjects_export_end(sr_store_subjects(store));
+        sr_subjects_unpin(&pin);
         uploader->seen_epoch = status == SR_OK ? round.desired.point.epoch : uploader->seen_epoch;
         uploader->covered_index = status == SR_OK ? round.desired.index : 0;
         sr_subject_keys_list_close(&round.list);
@@ -571,6 +655,21 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
     }
 }
 
+/* SR_NOT_FOUND: @list lacks a page of @head. Or as sr_subject_keys_get. */
+static int check_pages_listed(struct sr_target *target, const struct sr_subject_keys_list *list,
+                              const struct sr_subject_keys_name *head, struct sr_err *err)
+{
+    SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    size_t listed = 0;
+    SR_TRY(sr_subject_keys_get(target, head->text, SR_OBJECT_ANY_SIGNER, NULL, &file, &pages, err));
+    for (size_t i = 0; i < list->count; i++) {
+        listed += list->names[i].cluster_id == head->cluster_id &&
+                  sr_key_pages_include(&pages, &list->names[i]);
+    }
+    return listed == pages.count ? SR_OK : SR_NOT_FOUND;
+}
+
 int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
                                  struct sr_err *err)
 {
@@ -580,9 +679,13 @@ int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct
     }
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     SR_TRY(sr_subject_keys_list(target, state->lineage, &list, err));
-    for (size_t i = 0; i < list.count; i++) {
-        if (list.names[i].cluster_id == context->cluster_id) {
-            return SR_OK;
+    for (size_t i = list.count; i-- > 0;) {
+        if (list.names[i].cluster_id == context->cluster_id &&
+            list.names[i].page == SR_SUBJECT_HEAD) {
+            int status = check_pages_listed(target, &list, &list.names[i], err);
+            if (status != SR_NOT_FOUND && status != SR_CORRUPT) {
+                return status;
+            }
         }
     }
     return sr_err_set(err, SR_AGAIN, "this cluster's subject keys are not at the target yet");

@@ -3,7 +3,8 @@
  * Maintains the subject keys at a target (storage/backup/subject_keys.h). They are uploaded
  * before any backup that needs them, and replaced after an erasure.
  *
- *   list ──► upload if the newest intact object is stale ──► delete older ones ──► report
+ *   list ──► if the newest intact head is stale, upload the changed pages and a head
+ *        ──► delete older heads, and then their pages ──► report
  *
  * The location is recorded in the erasure state before any key is stored there.
  *
@@ -16,7 +17,7 @@
 
 #include "node/backup/context.h"
 #include "node/backup/erasure/location.h"
-#include "storage/backup/subject_keys.h"
+#include "node/backup/erasure/page_cache.h"
 
 struct sr_key_uploader {
     const struct sr_backup_context *context;
@@ -24,17 +25,21 @@ struct sr_key_uploader {
     struct sr_target *target;           /* of the backups */
     struct sr_target *separate_target;  /* its subject_keys_url; NULL: it has none */
     struct sr_subject_keys_name stored; /* last read back; its text is initially empty */
-    struct sr_key_location location;    /* of the keys, as last recorded; initially zero */
-    uint64_t covered_index;             /* covers all backups up to this Raft index */
-    bool is_locked;                     /* by the bucket */
+    struct sr_key_pages stored_pages;   /* of that head */
+    struct sr_page_cache pages;
+    struct sr_key_location location; /* of the keys, as last recorded; initially zero */
+    uint64_t covered_index;          /* covers all backups up to this Raft index */
+    bool is_locked;                  /* by the bucket */
     bool probed;
     bool history_checked; /* for backups that are ahead of this cluster */
     uint32_t seen_epoch;  /* of the last successful round */
     uint64_t due_ns;      /* when this member starts a pending upload; 0: none is pending */
 };
 
+/* Releases the memory of @uploader, but not its targets. */
+void sr_key_uploader_close(struct sr_key_uploader *uploader);
 /* Ensures that the target has the keys for everything applied so far. If there are subjects,
- * uploader->stored then names the object. @thorough: always read it back, and add the rows of newer
+ * uploader->stored then names the head. @thorough: read all back, and add the rows of newer
  * subjects. Failing to delete old objects is not an error. Returns SR_AGAIN or the target's
  * error. */
 int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, struct sr_err *err);
@@ -44,8 +49,8 @@ bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t i
  * and after a grace period on other members. */
 void sr_key_uploader_step(struct sr_key_uploader *uploader);
 
-/* Checks that @target, the location of the subject keys, lists an object of this cluster, if it has
- * subject keys. SR_AGAIN: it does not. Other errors are the target's. */
+/* Checks that @target, the location of the subject keys, lists a head of this cluster and its
+ * pages, if it has subject keys. SR_AGAIN: it does not. Other errors are the target's. */
 int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
                                  struct sr_err *err);
 

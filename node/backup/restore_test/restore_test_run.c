@@ -171,15 +171,15 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
         return;
     }
     struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
-    sr_subjects_export_begin(subjects);
+    sr_subjects_copy_begin(subjects);
     if (is_erasing(job)) {
-        sr_subjects_export_end(subjects);
+        sr_subjects_copy_end(subjects);
         return;
     }
     sr_gauge_set(&job->metrics.in_progress, 1);
     int status = test_backup(job, catalog, entry, &result, &err);
     sr_gauge_set(&job->metrics.in_progress, 0);
-    sr_subjects_export_end(subjects);
+    sr_subjects_copy_end(subjects);
     if (status == SR_OK && !result->body.success && has_secret_rotated(job, catalog)) {
         sr_log(SR_LOG_INFO, "backup", "restore test canceled because the backup secret rotated",
                "target=%s sequence=%" PRIu64, job->config->name, entry->sequence);

@@ -45,12 +45,9 @@ static void init(const struct sr_controller_loop_options *node)
 /* Returns the shortest rest of a grace period, or NOTHING_PENDING. */
 static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__PolicyState *state)
 {
-    SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure(store);
-    uint64_t min_ms = NOTHING_PENDING;
-    for (size_t i = 0; i < erasure->n_hidden; i++) {
-        uint64_t left_ms = sr_grace_period_left_ms(erasure->hidden[i]);
-        min_ms = left_ms < min_ms ? left_ms : min_ms;
-    }
+    SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
+    SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure_with(store, &hidden);
+    uint64_t min_ms = sr_grace_periods_next_ms(erasure, hidden);
     for (size_t i = 0; i < state->n_pending; i++) {
         uint64_t left_ms = state->pending[i]->grace_period_ms - state->pending[i]->elapsed_ms;
         min_ms = left_ms < min_ms ? left_ms : min_ms;

@@ -3,7 +3,7 @@
  * Imports the subject keys. This is the last step of a restore, after the state has been verified
  * against the archives:
  *
- *   import the subject keys ──► decrypt every encrypted version ──► start a new epoch
+ *   import the subject keys ──► decrypt every encrypted version ──► drop later subjects
  *                                  ├─ its subject is newer than the keys: add a row for it
  *                                  ├─ erased: delete the record, if it is live
  *                                  └─ no key decrypts it: fail
@@ -40,7 +40,7 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
     struct sr_store *store = sweep->store;
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_bytes erasure_state = sr_read_bytes(&reader, sr_read_u32(&reader));
-    uint8_t random[SR_KEY_BYTES];
+    uint8_t random[SR_SUBJECT_HEAD_BYTES];
     SR_AUTO_WIPE(random);
     if (erasure_state.size != 0) {
         SR_TRY(sr_system_record_import(store, SR_SYSTEM_ERASURE, erasure_state,
@@ -51,11 +51,12 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
     }
     sr_subject_patterns_update(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
     sr_random_bytes(random, sizeof(random));
-    return sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
-                              erasure_state.size > 0
-                                  ? sr_read_bytes(&reader, sr_reader_left(&reader))
-                                  : (struct sr_bytes){random, sizeof(random)},
-                              err);
+    sr_put_u32(random, sweep->patterns.key_epoch);
+    return sr_subjects_unpack(
+        store->subjects, (struct sr_subjects_point){.epoch = sweep->patterns.key_epoch},
+        erasure_state.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
+                               : (struct sr_bytes){random, sizeof(random)},
+        err);
 }
 
 /* Returns what sr_subject_decrypt does. An unencrypted value is older than any erasure of its
@@ -76,7 +77,13 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
     struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
     sr_buf_reserve(&sweep->plain, event->value.size);
     SR_TRY(sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL));
-    return !sr_subjects_add(table, &subject) ? SR_KEY : SR_OK;
+    if (!sr_subjects_has_space(table, subject.id)) {
+        return SR_KEY;
+    }
+    /* Older backups may have a subject whose row is newer than the keys. */
+    bool has_row = sr_subjects_info(table, subject.id).row != SR_NO_ROW;
+    sr_subjects_use(table, &subject, has_row ? event->version.mod_revision : 0);
+    return SR_OK;
 }
 
 static int visit_version(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
@@ -192,6 +199,27 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     return SR_OK;
 }
 
+/* Removes the subjects that were first written after the restored revision, unless their rows
+ * record an erasure. What sweeps found does not hold for this state. */
+static void drop_later_subjects(const struct sweep *sweep)
+{
+    struct sr_store *store = sweep->store;
+    int64_t restored = sweep->staged->state.revision;
+    for (uint32_t row = sr_subjects_point(store->subjects).rows; row-- > 0;) {
+        struct sr_subject_info info = sr_subjects_row_info(store->subjects, row);
+        bool is_later = info.created > restored;
+        if (is_later && info.erased == 0 && !info.is_hidden) {
+            sr_subjects_remove(store->subjects, row);
+        } else if (is_later || info.unused != SR_SUBJECT_IN_USE) {
+            info.created = is_later ? restored : info.created;
+            info.unused = SR_SUBJECT_IN_USE;
+            sr_subjects_set_span(store->subjects, &info);
+        }
+        /* This state is discarded after a crash, so nothing needs the earlier rows. */
+        sr_subjects_destroy(store->subjects, sr_subjects_point(store->subjects));
+    }
+}
+
 /* The old cluster's epoch key must reveal nothing about new subjects. */
 static int begin_epoch(struct sweep *sweep, struct sr_err *err)
 {
@@ -223,7 +251,8 @@ static void sweep_close(struct sweep *sweep)
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_store *store = staged->writer->store;
-    SR_AUTO(sweep_close) struct sweep sweep = {.staged = staged, .store = store};
+    SR_AUTO(sweep_close)
+    struct sweep sweep = {.staged = staged, .store = store};
     store->entry_time_ms = staged->options.origin.time_ms;
     SR_TRY(import_keys(&sweep, staged->options.subject_keys, err));
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
@@ -235,6 +264,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     SR_TRY(sr_audit_record_origin(store, &staged->options.origin, err));
     SR_TRY(sweep_versions(&sweep, err));
     if (store->system_records[SR_SYSTEM_ERASURE] != NULL) {
+        drop_later_subjects(&sweep);
         SR_TRY(begin_epoch(&sweep, err));
     }
     sr_pin_end(store, &staged->pin);

@@ -6,10 +6,85 @@
  */
 #include "storage/backup/restore/subject_keys_fetch.h"
 
-#include "base/alloc.h"
+#include <string.h>
 
-/* A cluster that runs may replace the object after it was listed. */
+#include "base/alloc.h"
+#include "storage/backup/key_page.h"
+
+/* A cluster that runs may replace objects after they were listed. A further attempt downloads only
+ * the pages that have changed, and counts only if it gets none. */
 #define LISTINGS_MAX 4
+#define ATTEMPTS_MAX 256
+
+/* The objects of the pages that were downloaded so far, by their numbers. */
+struct downloads {
+    struct download {
+        uint8_t sha256[SR_SHA256_BYTES];
+        struct sr_buf file;
+    } * list;
+    bool has_progressed;
+};
+
+static void downloads_close(struct downloads *downloads)
+{
+    for (size_t i = 0; i < SR_SUBJECT_PAGES_MAX; i++) {
+        sr_buf_close(&downloads->list[i].file);
+    }
+    sr_free(downloads->list);
+}
+
+static int get_page(struct downloads *downloads, struct sr_target *target,
+                    const struct sr_subject_keys_name *head, uint32_t number,
+                    const struct sr_key_page *page, struct sr_err *err)
+{
+    struct download *known = &downloads->list[number - 1];
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    if (known->file.size > 0 && memcmp(known->sha256, page->sha256, SR_SHA256_BYTES) == 0) {
+        return SR_OK;
+    }
+    SR_TRY(sr_key_page_get(target, head, number, page, &file, err));
+    sr_buf_close(&known->file);
+    known->file = SR_TAKE(file);
+    memcpy(known->sha256, page->sha256, SR_SHA256_BYTES);
+    downloads->has_progressed = true;
+    return SR_OK;
+}
+
+/* Downloads the head @name and its pages. With @keyring, decrypts them into @ret. */
+static int get_keys(struct downloads *downloads, struct sr_target *target,
+                    const struct sr_subject_keys_name *name, const char *fingerprint,
+                    const struct sr_archive_keyring *keyring, struct sr_buf *ret,
+                    struct sr_err *err)
+{
+    SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf head = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf all = {0};
+    SR_TRY(sr_subject_keys_get(target, name->text, fingerprint, keyring, &head, &pages, err));
+    size_t size = head.size;
+    bool is_complete = true;
+    for (uint32_t i = 0; i < pages.count; i++) {
+        int got = get_page(downloads, target, name, i + 1, &pages.list[i], err);
+        SR_TRY(got == SR_NOT_FOUND ? SR_OK : got); /* the next head may share the others */
+        is_complete = is_complete && got == SR_OK;
+        size += downloads->list[i].file.size;
+    }
+    if (!is_complete) {
+        return sr_err_set(err, SR_NOT_FOUND, "a page of %s is missing", name->text);
+    }
+    if (keyring == NULL) {
+        return SR_OK;
+    }
+    sr_buf_reserve(&all, size); /* a buffer that grows leaves copies behind */
+    sr_buf_append(&all, head.data, head.size);
+    for (uint32_t i = 0; i < pages.count; i++) {
+        SR_TRY(
+            sr_key_page_decrypt(&pages.list[i], sr_buf_bytes(&downloads->list[i].file), &all, err));
+        sr_buf_close(&downloads->list[i].file);
+    }
+    sr_buf_wipe(ret);
+    *ret = SR_TAKE(all);
+    return SR_OK;
+}
 
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named)
 {
@@ -24,12 +99,15 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                         struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_list list = {0};
+    SR_AUTO(downloads_close)
+    struct downloads downloads = {.list = sr_calloc(SR_SUBJECT_PAGES_MAX, sizeof(struct download))};
     int status = SR_NOT_FOUND;
+    int attempts = LISTINGS_MAX;
     target = source->target != NULL ? source->target : target;
     fingerprint = source->signed_by != NULL ? source->signed_by : fingerprint;
     keyring.recovery_private = source->key != NULL ? source->key : keyring.recovery_private;
     bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
-    for (int listing = 0; status == SR_NOT_FOUND && listing < LISTINGS_MAX; listing++) {
+    for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
         status = sr_subject_keys_list(target, needed->lineage, &list, err);
         if (status != SR_OK) {
             break;
@@ -41,12 +119,12 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
              i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_KEY); i--) {
             const struct sr_subject_keys_name *name = &list.names[i - 1];
             struct sr_err cause = {0};
-            if (name->point.epoch < min_epoch ||
+            if (name->page != SR_SUBJECT_HEAD || name->point.epoch < min_epoch ||
                 (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
                 continue;
             }
-            int got = sr_object_get(target, name->text, fingerprint, has_key ? &keyring : NULL, ret,
-                                    &cause);
+            int got = get_keys(&downloads, target, name, fingerprint, has_key ? &keyring : NULL,
+                               ret, &cause);
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
             min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
@@ -54,6 +132,8 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                 status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
             }
         }
+        attempts += downloads.has_progressed && attempts < ATTEMPTS_MAX;
+        downloads.has_progressed = false;
     }
     sr_free(list.names);
     SR_TRY_PREFIX(status, err, "subject keys");

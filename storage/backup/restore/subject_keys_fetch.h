@@ -20,8 +20,9 @@ struct sr_subject_source {
 
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
-/* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of
- * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_object_get. */
+/* Get the newest head that is as new as @needed. @ret gets the size u32 and ErasureState, and all
+ * parts of the table. @target, @fingerprint and @keyring are those of the backups. Without a key it
+ * is only checked. SR_NOT_FOUND, or as sr_object_get. */
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
                           struct sr_archive_keyring keyring, struct sr_buf *ret,

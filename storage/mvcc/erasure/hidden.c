@@ -1,58 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the hidden subject of a key by binary search.
+ * Finds the hidden subject of a key as a view sees it.
  */
 #include "storage/mvcc/erasure/hidden.h"
 
 #include "storage/mvcc/store_internal.h"
 
-/* Compares @key with the range of keys that begin with @prefix. */
-static int compare(struct sr_bytes key, struct sr_bytes prefix)
+static const struct sr_hidden_set *hidden_of(const struct sr_view *view)
 {
-    key.size = key.size < prefix.size ? key.size : prefix.size;
-    return sr_bytes_compare(key, prefix);
-}
-
-static const struct sr_hidden_subject *find_next(const struct sr_system_record *erasure,
-                                                 struct sr_bytes key)
-{
-    const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
-    size_t count = hidden == NULL ? 0 : hidden->count;
-    size_t low = 0;
-    for (size_t high = count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        if (compare(key, hidden->list[middle].prefix) > 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < count ? &hidden->list[low] : NULL;
-}
-
-const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure,
-                                               struct sr_bytes key)
-{
-    const struct sr_hidden_subject *next = find_next(erasure, key);
-    return next != NULL && compare(key, next->prefix) == 0 ? next : NULL;
-}
-
-static const struct sr_system_record *erasure_of(const struct sr_view *view)
-{
-    return view == view->store->writer ? view->store->system_records[SR_SYSTEM_ERASURE]
-                                       : view->erasure;
+    return sr_hidden_of(view == view->store->writer ? view->store->system_records[SR_SYSTEM_ERASURE]
+                                                    : view->erasure);
 }
 
 const struct sr_hidden_subject *sr_view_find_hidden(const struct sr_view *view, struct sr_bytes key)
 {
-    const struct sr_hidden_subject *now = sr_hidden_find(erasure_of(view), key);
+    const struct sr_hidden_subject *now = sr_hidden_set_find(hidden_of(view), key);
     if (view->guard != NULL && view->guard->first_page != 0 && now != NULL) {
         view->guard->is_disturbed |= now->revision > view->guard->first_page;
     }
     if (view->guard == NULL || view->guard->erasure == view->erasure) {
         return now;
     }
-    const struct sr_hidden_subject *before = sr_hidden_find(view->guard->erasure, key);
+    const struct sr_hidden_subject *before =
+        sr_hidden_set_find(sr_hidden_of(view->guard->erasure), key);
     view->guard->is_disturbed |= before == NULL && now != NULL;
     return before != NULL ? before : now;
 }
@@ -64,9 +34,9 @@ const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct
 
 const struct sr_hidden_subject *sr_view_next_hidden(const struct sr_view *view, struct sr_bytes key)
 {
-    const struct sr_hidden_subject *now = find_next(erasure_of(view), key);
+    const struct sr_hidden_subject *now = sr_hidden_set_seek(hidden_of(view), key);
     const struct sr_hidden_subject *before =
-        view->guard == NULL ? NULL : find_next(view->guard->erasure, key);
+        view->guard == NULL ? NULL : sr_hidden_set_seek(sr_hidden_of(view->guard->erasure), key);
     return before != NULL && (now == NULL || sr_bytes_compare(before->prefix, now->prefix) < 0)
                ? before
                : now;

@@ -1,31 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Lists the subjects whose erasure is in its grace period (decision 0079). Their records remain
- * stored, but sr_view_get and scans skip them at every revision. The list belongs to one version of
- * the erasure state and is immutable, so any thread may read it.
+ * stored, but sr_view_get and scans skip them at every revision. Each version of the erasure
+ * state refers to the set of its time.
  */
 #ifndef SR_STORAGE_MVCC_ERASURE_HIDDEN_H
 #define SR_STORAGE_MVCC_ERASURE_HIDDEN_H
 
+#include "storage/erasure/hidden_set.h"
 #include "storage/mvcc/system_record.h"
 
 struct sr_view;
 
-struct sr_hidden_subject {
-    struct sr_bytes prefix;
-    int64_t revision; /* its puts at this revision are shown to watchers as deletes */
-};
+/* The hidden subjects of @erasure, which is a version of SR_SYSTEM_ERASURE, or NULL. */
+static inline struct sr_hidden_set *sr_hidden_of(const struct sr_system_record *erasure)
+{
+    return erasure != NULL ? erasure->hidden : NULL;
+}
 
-/* One allocation, which includes the bytes of the prefixes. */
-struct sr_hidden {
-    size_t count;
-    struct sr_hidden_subject list[]; /* sorted; no prefix begins with another */
-};
-
-/* The hidden subject of @key, or NULL. @erasure is a version of SR_SYSTEM_ERASURE, or NULL. */
-const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure,
-                                               struct sr_bytes key);
-/* The same for @view. Valid while the view is open and the erasure state is unchanged. */
+/* The hidden subject of @key, or NULL. Valid while the view is open and the erasure state is
+ * unchanged. */
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key);
 /* The hidden subject of @key, or else the first one after @key, or NULL. Valid as long. */
 const struct sr_hidden_subject *sr_view_next_hidden(const struct sr_view *view,

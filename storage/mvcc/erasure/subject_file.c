@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads, writes, and destroys subject key files. Each frame has its own key and is bound to its
- * file and offset. Frames are sector-aligned, so a torn write cannot corrupt the previous frame.
+ * Reads, writes, and destroys subject key files. Each file has its own key, is bound to its
+ * number, and is never changed.
  */
 #include "storage/mvcc/erasure/subject_file.h"
 
@@ -11,9 +11,12 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/secret.h"
@@ -22,219 +25,221 @@
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/store_internal.h"
 
-#define NAME            "subjects"
-#define META_BYTES      24
-#define SECTOR_BYTES    512
-#define HEAD_BYTES      (8 + SR_SALT_BYTES)
-#define CHUNK_BYTES_MAX (SR_KEY_BYTES + SR_SUBJECT_CHUNK_ROWS * SR_SUBJECT_ROW_BYTES)
-/* Small frames waste space, so the file is rewritten when it exceeds this size. */
-#define BYTES_PER_ROW_MAX 80
-#define SLACK_BYTES       65536
+#define NAME           "subjects"
+#define HEADER_BYTES   (4 + SR_SALT_BYTES)
+#define OVERHEAD_BYTES (HEADER_BYTES + SR_AEAD_TAG_BYTES)
 
-/* The file is read only at startup, so it is rewritten daily to limit latent corruption. */
+/* A file is read only at startup, so it is rewritten daily to limit latent corruption. */
 #define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
 
-static size_t frame_bytes(size_t chunk_bytes)
+struct sr_subject_file {
+    uint64_t number;
+    uint64_t version; /* of its part */
+    uint64_t bytes;
+    uint64_t used_ns; /* when it was written or loaded */
+};
+
+static uint32_t count_of(const struct sr_subject_files *files)
 {
-    return (HEAD_BYTES + chunk_bytes + SR_AEAD_TAG_BYTES + SECTOR_BYTES - 1) / SECTOR_BYTES *
-           SECTOR_BYTES;
+    return files->point.epoch == 0 ? 0 : 1 + sr_subjects_pages(files->point);
+}
+
+static const char *file_path(const struct sr_store *store, uint64_t number, char path[PATH_MAX])
+{
+    char name[32];
+    (void)snprintf(name, sizeof(name), SR_FILE_SUBJECTS ".%" PRIu64, number);
+    return sr_path_join(path, store->dir, name);
 }
 
 static int open_file(const struct sr_store *store, uint64_t number, int flags, int *ret,
                      struct sr_err *err)
 {
-    char path[PATH_MAX + 32];
-    (void)snprintf(path, sizeof(path), "%s/" SR_FILE_SUBJECTS ".%" PRIu64, store->dir, number);
-    *ret = open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+    char path[PATH_MAX];
+    *ret = open(file_path(store, number, path), flags | O_CLOEXEC | O_NOFOLLOW, 0600);
     return *ret >= 0
                ? SR_OK
                : sr_err_errno(err, errno == ENOENT ? SR_CORRUPT : SR_IO, errno, "open %s", path);
 }
 
-/* Encrypts or decrypts in place the @frame at offset file->bytes. */
-static int crypt_frame(const struct sr_store *store, const struct sr_subject_file *file,
-                       uint8_t *frame, bool encrypts, struct sr_err *err)
+/* Encrypts or decrypts the @content of the file @number in place. */
+static int crypt_file(const struct sr_store *store, uint64_t number, struct sr_buf *content,
+                      bool encrypts, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     SR_AUTO_WIPE(key);
-    uint8_t aad[16];
-    uint8_t *chunk = frame + HEAD_BYTES;
-    size_t size = sr_get_u32(frame);
-    int status = sr_keyring_derive(store->options.keyring, sr_get_u32(frame + 4), NAME, frame + 8,
-                                   SR_SALT_BYTES, key, err);
+    uint8_t *part = content->data + HEADER_BYTES;
+    size_t size = content->size - OVERHEAD_BYTES;
+    int status = sr_keyring_derive(store->options.keyring, sr_get_u32(content->data), NAME,
+                                   content->data + 4, SR_SALT_BYTES, key, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "unknown data key") : status;
     }
     SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
-    sr_put_u64(aad, file->number);
-    sr_put_u64(aad + 8, file->bytes);
-    return encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
-                                      size, chunk, err)
-                    : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
-                                      size, chunk, err);
+    uint8_t aad[8];
+    sr_put_u64(aad, number);
+    return encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), part, size,
+                                      part, err)
+                    : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), part, size,
+                                      part, err);
+}
+
+void sr_subject_files_close(struct sr_subject_files *files)
+{
+    sr_free(files->list);
+    *files = (struct sr_subject_files){0};
 }
 
 /* ---- Reading ---- */
 
-int sr_subject_file_find(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_subject_file *ret,
-                         struct sr_err *err)
+int sr_subject_files_find(struct sr_decryptor *decryptor, MDB_txn *txn,
+                          struct sr_subject_files *ret, struct sr_err *err)
 {
-    uint8_t packed[META_BYTES];
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     size_t size;
     int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
     SR_TRY(status);
-    SR_TRY(sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err));
-    *ret = (struct sr_subject_file){.point = {sr_get_u32(packed), sr_get_u32(packed + 4)},
-                                    .number = sr_get_u64(packed + 8),
-                                    .bytes = sr_get_u64(packed + 16)};
-    return SR_OK;
-}
-
-/* Reads @size bytes at @offset into @frame. */
-static int read_bytes(int fd, uint64_t offset, size_t size, struct sr_buf *frame,
-                      struct sr_err *err)
-{
-    sr_buf_clear(frame);
-    int64_t got = sr_file_pread(fd, sr_buf_extend(frame, size), size, offset);
-    if (got < 0) {
-        return sr_err_errno(err, SR_IO, (int)-got, "read");
+    SR_TRY(sr_meta_get_decrypted(decryptor, txn, NAME, sr_buf_extend(&packed, size), size, err));
+    struct sr_reader reader = sr_reader_of(packed.data, size);
+    ret->point.epoch = sr_read_u32(&reader);
+    ret->point.rows = sr_read_u32(&reader);
+    ret->point.version = sr_read_u64(&reader);
+    ret->last_number = sr_read_u64(&reader);
+    if (ret->point.epoch == 0 || sr_reader_left(&reader) != (size_t)count_of(ret) * 8) {
+        return sr_err_set(err, SR_CORRUPT, "invalid list of subject key files");
     }
-    return (size_t)got == size && sr_get_u32(frame->data) <= CHUNK_BYTES_MAX
-               ? SR_OK
-               : sr_err_set(err, SR_CORRUPT, "truncated frame");
-}
-
-static int read_frame(struct sr_store *store, int fd, struct sr_subject_file *read,
-                      struct sr_err *err)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf frame = {0};
-    SR_TRY(read_bytes(fd, read->bytes, HEAD_BYTES, &frame, err));
-    uint32_t size = sr_get_u32(frame.data);
-    SR_TRY(read_bytes(fd, read->bytes, frame_bytes(size), &frame, err));
-    sr_put_u32(frame.data, size); /* do not trust the size from the second read */
-    SR_TRY(crypt_frame(store, read, frame.data, false, err));
-    SR_TRY(sr_subjects_unpack(store->subjects, read->point.epoch,
-                              (struct sr_bytes){frame.data + HEAD_BYTES, size}, err));
-    read->bytes += frame.size;
-    return SR_OK;
-}
-
-static int read_frames(struct sr_store *store, const struct sr_subject_file *file, int fd,
-                       struct sr_err *err)
-{
-    struct sr_subject_file read = {.point = file->point, .number = file->number};
-    while (read.bytes < file->bytes) {
-        SR_TRY(read_frame(store, fd, &read, err));
-    }
-    if (sr_subjects_point(store->subjects).rows != file->point.rows) {
-        return sr_err_set(err, SR_CORRUPT, "keys are missing");
+    ret->list = sr_calloc(count_of(ret), sizeof(*ret->list));
+    for (uint32_t part = 0; part < count_of(ret); part++) {
+        ret->list[part].number = sr_read_u64(&reader);
     }
     return SR_OK;
 }
 
-int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+static int read_file(struct sr_store *store, struct sr_subject_file *file, struct sr_err *err)
 {
-    const struct sr_subject_file *file = &store->subject_file;
+    SR_AUTO(sr_buf_wipe) struct sr_buf content = {0};
     SR_AUTO(sr_fd_close) int fd = -1;
-    SR_TRY(sr_subject_file_find(&store->decryptor, txn, &store->subject_file, err));
-    if (file->point.epoch == 0) {
-        return SR_OK;
-    }
+    struct stat info;
     SR_TRY(open_file(store, file->number, O_RDONLY, &fd, err));
-    store->subject_file.started_ns = sr_clock_monotonic_ns();
-    int status = read_frames(store, file, fd, err);
-    return status == SR_OK ? sr_subject_file_cleanup(store, err)
-                           : sr_err_prefix(err, SR_FILE_SUBJECTS ".%" PRIu64, file->number);
+    if (fstat(fd, &info) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "stat");
+    }
+    size_t size = (size_t)info.st_size;
+    if (size <= OVERHEAD_BYTES || size > OVERHEAD_BYTES + SR_SUBJECT_PAGE_BYTES_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "invalid size");
+    }
+    int64_t got = sr_file_pread(fd, sr_buf_extend(&content, size), size, 0);
+    if (got != (int64_t)size) {
+        return sr_err_errno(err, SR_IO, got < 0 ? (int)-got : EIO, "read");
+    }
+    SR_TRY(crypt_file(store, file->number, &content, false, err));
+    file->bytes = size;
+    file->used_ns = sr_clock_monotonic_ns();
+    return sr_subjects_unpack(store->subjects, store->subject_files.point,
+                              (struct sr_bytes){content.data + HEADER_BYTES, size - OVERHEAD_BYTES},
+                              err);
+}
+
+int sr_subject_files_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    struct sr_subject_files *files = &store->subject_files;
+    SR_TRY(sr_subject_files_find(&store->decryptor, txn, files, err));
+    for (uint32_t part = 0; part < count_of(files); part++) {
+        struct sr_subject_file *file = &files->list[part];
+        SR_TRY_PREFIX(read_file(store, file, err), err, SR_FILE_SUBJECTS ".%" PRIu64, file->number);
+        SR_TRY(sr_subjects_part_version(store->subjects, files->point, part, &file->version, err));
+    }
+    if (sr_subjects_point(store->subjects).rows != files->point.rows) {
+        return sr_err_set(err, SR_CORRUPT, "subject keys are missing");
+    }
+    return SR_OK;
 }
 
 /* ---- Writing ---- */
 
-static int write_frame(struct sr_store *store, int fd, struct sr_subject_file *file, uint32_t first,
-                       struct sr_err *err)
+static int write_file(struct sr_store *store, struct sr_subject_files *files, uint32_t part,
+                      struct sr_err *err)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf frame = {0};
-    sr_buf_append_u32(&frame, 0);
-    sr_buf_append_u32(&frame, sr_keyring_active_id(store->options.keyring));
-    sr_random_bytes(sr_buf_extend(&frame, SR_SALT_BYTES), SR_SALT_BYTES);
-    SR_TRY(sr_subjects_pack(store->subjects, file->point, first, &frame, err));
-    size_t size = frame.size - HEAD_BYTES;
-    sr_put_u32(frame.data, (uint32_t)size);
-    (void)sr_buf_extend(&frame, SR_AEAD_TAG_BYTES);
-    SR_TRY(crypt_frame(store, file, frame.data, true, err));
-    size_t rest = frame_bytes(size) - frame.size;
-    memset(sr_buf_extend(&frame, rest), 0, rest);
-    int code = sr_file_pwrite(fd, frame.data, frame.size, file->bytes);
+    struct sr_subject_file *file = &files->list[part];
+    SR_AUTO(sr_buf_wipe) struct sr_buf content = {0};
+    SR_AUTO(sr_fd_close) int fd = -1;
+    file->number = ++files->last_number;
+    sr_buf_append_u32(&content, sr_keyring_active_id(store->options.keyring));
+    sr_random_bytes(sr_buf_extend(&content, SR_SALT_BYTES), SR_SALT_BYTES);
+    SR_TRY(sr_subjects_pack(store->subjects, files->point, part, &content, err));
+    (void)sr_buf_extend(&content, SR_AEAD_TAG_BYTES);
+    SR_TRY(crypt_file(store, file->number, &content, true, err));
+    SR_TRY(sr_store_verify_file(store, err)); /* another volume may be mounted there now */
+    SR_TRY(open_file(store, file->number, O_WRONLY | O_CREAT | O_TRUNC, &fd, err));
+    int code = sr_file_pwrite(fd, content.data, content.size, 0);
     if (code != 0) {
         return sr_err_errno(err, SR_IO, -code, "write");
     }
-    file->bytes += frame.size;
-    return SR_OK;
+    file->bytes = content.size;
+    file->used_ns = sr_clock_monotonic_ns();
+    return fdatasync(fd) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "sync");
 }
 
-/* Append the rows from @first on to @file, and sync it. */
-static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint32_t first,
+/* Whether the current file of @part can stay in @next. A flush rewrites at most one for its age. */
+static bool can_keep(const struct sr_store *store, const struct sr_subject_files *next,
+                     uint32_t part)
+{
+    const struct sr_subject_files *old = &store->subject_files;
+    const struct sr_subject_file *file = part < count_of(old) ? &old->list[part] : NULL;
+    char path[PATH_MAX];
+    struct stat info;
+    return file != NULL && file->version == next->list[part].version &&
+           (next->last_number > old->last_number ||
+            sr_clock_monotonic_ns() - file->used_ns <= AGE_NS_MAX) &&
+           stat(file_path(store, file->number, path), &info) == 0 &&
+           (uint64_t)info.st_size == file->bytes;
+}
+
+static int write_list(struct sr_store *store, MDB_txn *txn, const struct sr_subject_files *files,
                       struct sr_err *err)
 {
-    bool is_new = file->bytes == 0;
-    SR_AUTO(sr_fd_close) int fd = -1;
-    SR_TRY(sr_store_verify_file(store, err)); /* another volume may be mounted there now */
-    SR_TRY(open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err));
-    do {
-        SR_TRY(write_frame(store, fd, file, first, err));
-        first += SR_SUBJECT_CHUNK_ROWS;
-    } while (first < file->point.rows);
-    if (fdatasync(fd) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "sync");
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    sr_buf_append_u32(&packed, files->point.epoch);
+    sr_buf_append_u32(&packed, files->point.rows);
+    sr_buf_append_u64(&packed, files->point.version);
+    sr_buf_append_u64(&packed, files->last_number);
+    for (uint32_t part = 0; part < count_of(files); part++) {
+        sr_buf_append_u64(&packed, files->list[part].number);
     }
-    return is_new ? sr_file_sync_dir(store->dir, err) : SR_OK;
+    SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err));
+    return sr_meta_put_encrypted(&store->lmdb, txn, NAME, sr_buf_bytes(&packed), err);
 }
 
-static bool can_append(const struct sr_store *store, struct sr_subjects_point point)
+int sr_subject_files_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,
+                           struct sr_subject_files *ret, struct sr_err *err)
 {
-    const struct sr_subject_file *file = &store->subject_file;
-    int fd = -1;
-    if (point.epoch != file->point.epoch ||
-        file->bytes > (uint64_t)point.rows * BYTES_PER_ROW_MAX + SLACK_BYTES ||
-        sr_clock_monotonic_ns() - file->started_ns > AGE_NS_MAX ||
-        open_file(store, file->number, O_RDONLY, &fd, NULL) != SR_OK) {
-        return false;
+    const struct sr_subject_files *old = &store->subject_files;
+    *ret = (struct sr_subject_files){.point = point, .last_number = old->last_number};
+    ret->list = sr_calloc(1 + sr_subjects_pages(point), sizeof(*ret->list));
+    for (uint32_t part = 0; part < count_of(ret); part++) {
+        SR_TRY(
+            sr_subjects_part_version(store->subjects, point, part, &ret->list[part].version, err));
+        if (can_keep(store, ret, part)) {
+            ret->list[part] = old->list[part];
+        } else {
+            SR_TRY_PREFIX(write_file(store, ret, part, err), err, SR_FILE_SUBJECTS ".%" PRIu64,
+                          ret->last_number);
+        }
     }
-    bool is_complete = lseek(fd, 0, SEEK_END) >= (off_t)file->bytes;
-    close(fd);
-    return is_complete;
-}
-
-int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,
-                          struct sr_subject_file *ret, struct sr_err *err)
-{
-    const struct sr_subject_file *old = &store->subject_file;
-    uint8_t packed[META_BYTES];
-    *ret = *old;
-    if (point.epoch > 0 && !can_append(store, point)) {
-        *ret = (struct sr_subject_file){.number = old->number + 1,
-                                        .started_ns = sr_clock_monotonic_ns()};
-    } else if (point.rows == old->point.rows) {
+    if (ret->last_number == old->last_number && memcmp(&point, &old->point, sizeof(point)) == 0) {
+        ret->are_others_removed = old->are_others_removed;
         return SR_OK;
     }
-    uint32_t first = ret->point.rows;
-    ret->point = point;
-    SR_TRY_PREFIX(write_rows(store, ret, first, err), err, SR_FILE_SUBJECTS ".%" PRIu64,
-                  ret->number);
-    sr_put_u32(packed, point.epoch);
-    sr_put_u32(packed + 4, point.rows);
-    sr_put_u64(packed + 8, ret->number);
-    sr_put_u64(packed + 16, ret->bytes);
-    SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err));
-    return sr_meta_put_encrypted(&store->lmdb, txn, NAME, (struct sr_bytes){packed, sizeof(packed)},
-                                 err);
+    SR_TRY(sr_file_sync_dir(store->dir, err));
+    return write_list(store, txn, ret, err);
 }
 
-void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_file *file)
+void sr_subject_files_committed(struct sr_store *store, struct sr_subject_files *files)
 {
-    store->subject_file = *file;
+    sr_subject_files_close(&store->subject_files);
+    store->subject_files = SR_TAKE(*files);
 }
 
 /* ---- Destroying ---- */
@@ -247,15 +252,38 @@ static int shred(int dir_fd, const char *name, struct sr_err *err)
         sr_shred(fd);
         close(fd);
     }
-    return unlinkat(dir_fd, name, 0) == 0 && fsync(dir_fd) == 0
-               ? SR_OK
-               : sr_err_errno(err, SR_IO, errno, "remove %s", name);
+    return unlinkat(dir_fd, name, 0) == 0 ? SR_OK
+                                          : sr_err_errno(err, SR_IO, errno, "remove %s", name);
 }
 
-/* Shreds each subject key file in @dir except @kept. An incomplete listing is an error, because
- * success confirms an erasure. */
-static int shred_others(DIR *dir, const char *kept, struct sr_err *err)
+static int compare_numbers(const void *one, const void *other)
 {
+    uint64_t a = *(const uint64_t *)one;
+    uint64_t b = *(const uint64_t *)other;
+    return (a > b) - (a < b);
+}
+
+/* Whether @name is a subject key file whose number is not among the @count sorted ones in @kept. */
+static bool is_other(const char *name, const uint64_t *kept, size_t count)
+{
+    static const char prefix[] = SR_FILE_SUBJECTS ".";
+    char *end = NULL;
+    if (strncmp(name, prefix, strlen(prefix)) != 0) {
+        return false;
+    }
+    uint64_t number = strtoull(name + strlen(prefix), &end, 10);
+    return *end != 0 || bsearch(&number, kept, count, sizeof(*kept), compare_numbers) == NULL;
+}
+
+/* Shreds each subject key file in @dir except @files. An incomplete listing is an error, because
+ * success confirms an erasure. */
+static int shred_others(DIR *dir, const struct sr_subject_files *files, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) uint64_t *kept = sr_calloc(count_of(files), sizeof(*kept));
+    for (uint32_t part = 0; part < count_of(files); part++) {
+        kept[part] = files->list[part].number;
+    }
+    qsort(kept, count_of(files), sizeof(*kept), compare_numbers);
     for (;;) {
         errno = 0;
         const struct dirent *entry = readdir(dir);
@@ -263,18 +291,16 @@ static int shred_others(DIR *dir, const char *kept, struct sr_err *err)
             return errno == 0 ? SR_OK
                               : sr_err_errno(err, SR_IO, errno, "list the subject key files");
         }
-        if (strncmp(entry->d_name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0 &&
-            strcmp(entry->d_name, kept) != 0) {
+        if (is_other(entry->d_name, kept, count_of(files))) {
             SR_TRY(shred(dirfd(dir), entry->d_name, err));
         }
     }
 }
 
-int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
+int sr_subject_files_cleanup(struct sr_store *store, struct sr_err *err)
 {
-    struct sr_subject_file *file = &store->subject_file;
-    char kept[32];
-    if (file->point.epoch == 0 || file->old_files_removed || store->options.is_read_only) {
+    struct sr_subject_files *files = &store->subject_files;
+    if (files->point.epoch == 0 || files->are_others_removed || store->options.is_read_only) {
         return SR_OK;
     }
     /* A killed process may have left a commit that is visible but not durable. */
@@ -287,12 +313,11 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
     if (dir == NULL) {
         return sr_err_errno(err, SR_IO, errno, "list %s", store->dir);
     }
-    (void)snprintf(kept, sizeof(kept), SR_FILE_SUBJECTS ".%" PRIu64, file->number);
-    int status = shred_others(dir, kept, err);
+    int status = shred_others(dir, files, err);
     closedir(dir);
-    file->old_files_removed = status == SR_OK;
-    if (file->old_files_removed) {
-        sr_subjects_destroy(store->subjects, file->point.epoch);
-    }
-    return status;
+    SR_TRY(status);
+    SR_TRY(sr_file_sync_dir(store->dir, err));
+    files->are_others_removed = true;
+    sr_subjects_destroy(store->subjects, files->point);
+    return SR_OK;
 }

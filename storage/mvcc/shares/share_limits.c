@@ -147,7 +147,7 @@ static int64_t space_limit(const struct sr_share *share, const struct sr_space *
         space->capacities[pool] - larger(space->totals[pool] - share->quotas[resource].used, 0);
     if (!sr_share_is_limited(share)) {
         /* Nothing else keeps these within the memory of a small node. */
-        bool takes_memory = resource >= SR_RESOURCE_SUBJECTS && resource <= SR_RESOURCE_LEASES;
+        bool takes_memory = resource >= SR_RESOURCE_SUBJECTS && resource <= SR_RESOURCE_HIDDEN;
         bool is_exempt = share->shares->percent == 0 || share->kind == SR_IDENTITY_ADMINISTRATOR;
         return takes_memory && !is_exempt ? left : INT64_MAX;
     }

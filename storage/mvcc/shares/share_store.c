@@ -16,24 +16,10 @@
 #define META_NAME "shares"
 /* An account is large from this fraction of one of its limits. */
 #define LARGE_DIVISOR 16
-/* An entry of the list of hidden subjects, without the subject, at most. */
-#define HIDDEN_ENTRY_BYTES (SR_ACTOR_BYTES_MAX + 64)
 
 struct sr_shares *sr_store_shares(const struct sr_store *store)
 {
     return store->shares;
-}
-
-int64_t sr_hidden_list_bytes(const struct sr_system_record *erasure)
-{
-    if (erasure == NULL || erasure->hidden == NULL) {
-        return 0;
-    }
-    size_t bytes = 0;
-    for (size_t i = 0; i < erasure->hidden->count; i++) {
-        bytes += erasure->hidden->list[i].prefix.size + HIDDEN_ENTRY_BYTES;
-    }
-    return (int64_t)(bytes < erasure->size ? bytes : erasure->size);
 }
 
 static void add_unflushed(struct sr_space *space, const struct sr_memtable *memtable)
@@ -53,13 +39,14 @@ struct sr_space sr_store_space(struct sr_store *store)
                    [SR_RESOURCE_AUDIT] = sr_gauge_read(&metrics->audit_bytes),
                    [SR_RESOURCE_REQUEST_IDS] = store->request_count,
                    [SR_RESOURCE_LEASES] = (int64_t)sr_lease_count(store),
-                   [SR_RESOURCE_HIDDEN] = sr_hidden_list_bytes(erasure)},
+                   [SR_RESOURCE_HIDDEN] =
+                       (int64_t)sr_hidden_set_summary(sr_hidden_of(erasure)).cost},
         .capacities = {[SR_RESOURCE_DATABASE] = sr_gauge_read(&metrics->limit_bytes),
                        [SR_RESOURCE_AUDIT] = sr_gauge_read(&metrics->audit_budget_bytes),
                        [SR_RESOURCE_SUBJECTS] = (int64_t)sr_budget(SR_BUDGET_SUBJECTS),
                        [SR_RESOURCE_REQUEST_IDS] = (int64_t)sr_budget(SR_BUDGET_REQUEST_IDS),
                        [SR_RESOURCE_LEASES] = (int64_t)sr_budget(SR_BUDGET_LEASES),
-                       [SR_RESOURCE_HIDDEN] = SR_HIDDEN_LIST_BYTES_MAX,
+                       [SR_RESOURCE_HIDDEN] = (int64_t)sr_budget(SR_BUDGET_HIDDEN),
                        [SR_RESOURCE_WATCHERS] = (int64_t)sr_budget(SR_BUDGET_WATCHERS),
                        [SR_RESOURCE_WATCHED_KEYS] = (int64_t)sr_budget(SR_BUDGET_WATCHED_KEYS),
                        /* The other half is for responses that have started. */

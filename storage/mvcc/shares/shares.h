@@ -27,7 +27,7 @@ enum sr_resource {
     SR_RESOURCE_SUBJECTS,
     SR_RESOURCE_REQUEST_IDS,
     SR_RESOURCE_LEASES,
-    SR_RESOURCE_HIDDEN, /* bytes of the list of hidden subjects */
+    SR_RESOURCE_HIDDEN, /* bytes of memory for hidden subjects */
     /* Memory of this node, counted exactly. */
     SR_RESOURCE_WATCHERS,
     SR_RESOURCE_WATCHED_KEYS, /* bytes */

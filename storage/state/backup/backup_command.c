@@ -194,6 +194,7 @@ static void prune_incrementals(struct catalog_builder *builder,
         chain->objects = saturating_sub(chain->objects, prune->incremental_objects);
         chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
     }
+    chain->pruned_revision = prune->incremental_until;
     if (chain->since_revision != 0 && prune->incremental_until > chain->since_revision) {
         chain->since_revision = prune->incremental_until;
     }

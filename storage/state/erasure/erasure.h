@@ -14,6 +14,9 @@
 
 /* Returns a reference to the erasure state (proto/shared.h), which is empty if there is none. */
 const Strongroom__ErasureState *sr_store_erasure(struct sr_store *store);
+/* The same, with a reference to its hidden subjects. */
+const Strongroom__ErasureState *sr_store_erasure_with(struct sr_store *store,
+                                                      struct sr_hidden_set **ret_hidden);
 /* The same, with the matching subject table position and applied index. */
 const Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
                                                     struct sr_subjects_point *ret_point,

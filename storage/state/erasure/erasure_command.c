@@ -11,10 +11,12 @@
 #include "proto/message.h"
 #include "proto/reserved_keys.h"
 #include "proto/subject.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
+#include "storage/state/erasure/sweep.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -34,7 +36,6 @@ struct erasure_builder {
     Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
     struct sr_key_copies copies;
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
-    Strongroom__HiddenSubject request; /* state.hidden is allocated with capacity for this one */
     Strongroom__LegacyErasure legacy;
 };
 
@@ -43,6 +44,15 @@ static inline bool may_advance(const struct erasure_builder *builder, ProtobufCB
 {
     return random.len == SR_KEY_BYTES && builder->state.key_epoch < UINT32_MAX &&
            builder->state.key_epoch == builder->store->apply.subjects.epoch;
+}
+
+/* Follows the table into the key epoch that a command with @random has started. */
+static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData random)
+{
+    uint8_t tag[SR_KEY_BYTES];
+    sr_subject_derive(random.data, SR_DERIVE_TAG, sr_bytes_of(""), tag);
+    state->epoch_tag = sr_get_u32(tag);
+    state->key_epoch++;
 }
 
 /* ---- Legacy values ---- */
@@ -134,8 +144,10 @@ struct step {
     uint64_t wall_ms;
     struct sr_reply *reply;
     enum sr_api_error error;
-    size_t position;                   /* of the subject in the hidden list, or where it belongs */
-    Strongroom__HiddenSubject *hidden; /* NULL: it is visible */
+    struct sr_subjects *table;
+    struct sr_subject subject;
+    const struct sr_hidden_subject
+        *hidden; /* from the current erasure state; NULL: it is visible */
     struct sr_interval keys;
     uint8_t end[SR_KEY_BYTES_MAX];
 };
@@ -143,7 +155,6 @@ struct step {
 /* Validate the command, and locate its subject. */
 static enum sr_api_error prepare(struct step *step)
 {
-    const Strongroom__ErasureState *state = &step->builder->state;
     const Strongroom__ErasureErase *command = step->command;
     struct sr_bytes subject = sr_bytes_from(command->subject);
     if (subject.size == 0 ||
@@ -159,13 +170,10 @@ static enum sr_api_error prepare(struct step *step)
     memcpy(step->end, subject.data, subject.size);
     step->end[subject.size - 1] = '/' + 1;
     step->keys = (struct sr_interval){subject, {step->end, subject.size}};
-    for (; step->position < state->n_hidden; step->position++) {
-        Strongroom__HiddenSubject *hidden = state->hidden[step->position];
-        int order = sr_bytes_compare(sr_bytes_from(hidden->subject), subject);
-        if (order >= 0) {
-            step->hidden = order == 0 ? hidden : NULL;
-            break;
-        }
+    step->subject = sr_subject_named(sr_view_cipher(step->change.view), subject);
+    step->hidden = sr_view_find_hidden(step->change.view, subject);
+    if (!sr_subjects_has_space(step->table, step->subject.id)) {
+        return SR_API_TOO_MANY_SUBJECTS;
     }
     return may_advance(step->builder, command->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
 }
@@ -182,13 +190,10 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
     }
 }
 
-static void remove_hidden(struct step *step)
+static void reply_hidden(const struct step *step, const struct sr_hidden_subject *hidden)
 {
-    Strongroom__ErasureState *state = &step->builder->state;
-    state->n_hidden--;
-    for (size_t i = step->position; i < state->n_hidden; i++) {
-        state->hidden[i] = state->hidden[i + 1];
-    }
+    Strongroom__HiddenSubject message = sr_grace_period_describe(&step->builder->state, hidden);
+    reply_with(step, RESPONSE_HIDDEN, &message.base);
 }
 
 /* Charges for the subject's records. Only a request can be too large: a hidden subject cannot grow,
@@ -216,32 +221,26 @@ static int rewrite(struct sr_change *change, struct sr_bytes key, struct sr_err 
     return sr_key_is_blob_chunk(key) ? SR_OK : sr_change_put(change, &request, &unwanted, err);
 }
 
-/* Give watchers an event for each record of @hidden: a delete if it is listed afterwards, and
- * otherwise a put (events.c). */
-static int emit_events(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
+/* Hides the visible subject as @hidden describes, or shows the hidden one. Watchers get an event
+ * for each record: a delete or a put (events.c). */
+static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_err *err)
 {
     Strongroom__ErasureState *state = &step->builder->state;
-    SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
-    hidden->records = step->change.events;
-    hidden->revision = sr_change_revision(&step->change);
-    state->hidden_epoch = ++state->key_epoch;
-    sr_subjects_advance(step->builder->store->subjects, step->command->random.data);
-    reply_with(step, RESPONSE_HIDDEN, &hidden->base);
-    return sr_change_end(&step->change, err);
-}
-
-static int check_limits(struct step *step, struct sr_err *err)
-{
-    const Strongroom__ErasureState *state = &step->builder->state;
-    size_t list_bytes = 0;
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        list_bytes += strongroom__hidden_subject__get_packed_size(state->hidden[i]);
-    }
-    if (list_bytes >= SR_HIDDEN_LIST_BYTES_MAX) {
-        step->error = SR_API_TOO_MANY_HIDDEN;
+    SR_TRY(charge(step, true, err));
+    if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    return charge(step, true, err);
+    SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
+    hidden.records = step->change.events;
+    hidden.revision = sr_change_revision(&step->change);
+    sr_subjects_hide(step->table, step->subject.id, step->hidden == NULL ? &hidden : NULL,
+                     hidden.revision);
+    sr_subjects_advance(step->table, NULL);
+    enter_epoch(state, step->command->random);
+    state->hidden_epoch = state->key_epoch;
+    sr_count(&step->builder->store->metrics.erasure_requests, step->hidden == NULL);
+    reply_hidden(step, &hidden);
+    return sr_change_end(&step->change, err);
 }
 
 /* The node that received the request may have had an older policy. */
@@ -254,28 +253,20 @@ static uint64_t grace_period_of(const struct step *step)
 
 static int hide(struct step *step, struct sr_err *err)
 {
-    Strongroom__ErasureState *state = &step->builder->state;
-    Strongroom__HiddenSubject *request = &step->builder->request;
     if (step->hidden != NULL) { /* the first request keeps its requester and its due date */
-        reply_with(step, RESPONSE_HIDDEN, &step->hidden->base);
+        reply_hidden(step, step->hidden);
         return SR_OK;
     }
-    SR_TRY(check_limits(step, err));
-    if (step->error != SR_API_NONE) {
+    struct sr_hidden_subject request = {.prefix = step->keys.begin,
+                                        .requester = step->command->requester,
+                                        .time_ms = step->wall_ms,
+                                        .grace_period_ms = grace_period_of(step)};
+    request.due_ms = step->command->checked_ms + request.grace_period_ms;
+    if (!sr_subjects_can_hide(step->table, &request)) {
+        step->error = SR_API_TOO_MANY_HIDDEN;
         return SR_OK;
     }
-    strongroom__hidden_subject__init(request);
-    request->subject = step->command->subject;
-    request->time_ms = step->wall_ms;
-    request->requester = step->command->requester;
-    request->grace_period_ms = grace_period_of(step);
-    request->due_ms = step->command->checked_ms + request->grace_period_ms;
-    for (size_t i = state->n_hidden++; i > step->position; i--) {
-        state->hidden[i] = state->hidden[i - 1];
-    }
-    state->hidden[step->position] = request;
-    sr_count(&step->builder->store->metrics.erasure_requests, 1);
-    return emit_events(step, request, err);
+    return toggle(step, request, err);
 }
 
 /* ---- Destroying ---- */
@@ -339,8 +330,6 @@ static int destroy(struct step *step, struct sr_err *err)
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    struct sr_subject subject =
-        sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);
     strongroom__erasure_entry__init(entry);
     entry->number = ++state->erasures;
     entry->subject = step->command->subject;
@@ -348,14 +337,11 @@ static int destroy(struct step *step, struct sr_err *err)
     SR_TRY(find_legacy(&step->change, state, &step->keys, entry, err));
     SR_TRY(delete_records(step, entry, err));
     SR_TRY(remove_legacy(step, entry, err));
-    if (step->hidden != NULL) {
-        remove_hidden(step);
-    } else {
-        sr_count(&builder->store->metrics.erasure_requests, 1);
-    }
-    entry->had_key =
-        sr_subjects_erase(builder->store->subjects, subject.id, step->command->random.data);
-    state->key_epoch++;
+    sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
+    /* A restore of any backup needs the row in order to omit legacy values. */
+    entry->had_key = sr_subjects_erase(step->table, step->subject.id, step->command->random.data,
+                                       entry->has_copies ? 0 : entry->revision);
+    enter_epoch(state, step->command->random);
     if (can_list(state, entry)) {
         builder->pending[state->n_pending++] = entry;
     } else if (state->unlisted_epoch == 0) {
@@ -369,24 +355,19 @@ static int destroy(struct step *step, struct sr_err *err)
 
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
-    Strongroom__HiddenSubject *hidden = step->hidden;
+    const struct sr_hidden_subject *hidden = step->hidden;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         return grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
     }
     if (hidden == NULL) {
         step->error = SR_API_SUBJECT_NOT_HIDDEN;
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
-        SR_TRY(charge(step, true, err));
-        if (step->error != SR_API_NONE) {
-            return SR_OK;
-        }
-        remove_hidden(step);
-        return emit_events(step, hidden, err);
+        return toggle(step, *hidden, err);
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
         bool is_second =
             sr_policy_may_confirm(step->change.store, hidden->requester, step->command->requester);
         step->error = is_second ? SR_API_NONE : SR_API_SECOND_APPROVER;
-    } else if (sr_grace_period_left_ms(hidden) > 0) {
+    } else if (sr_grace_period_left_ms(&step->builder->state, hidden) > 0) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
     }
     return step->error == SR_API_NONE ? destroy(step, err) : SR_OK;
@@ -400,6 +381,7 @@ static int apply_request(struct erasure_builder *builder, struct sr_change chang
 {
     /* The four cases share one type, and so one member of the union. */
     struct step step = {.builder = builder,
+                        .table = builder->store->subjects,
                         .change = change,
                         .command = command->erase,
                         .wall_ms = wall_ms,
@@ -457,10 +439,6 @@ static struct erasure_builder *builder_of(struct sr_store *store,
     for (size_t i = 0; i < old->n_previous_clusters; i++) {
         builder->previous[i] = old->previous_clusters[i];
     }
-    builder->state.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
-    for (size_t i = 0; i < old->n_hidden; i++) {
-        builder->state.hidden[i] = old->hidden[i];
-    }
     builder->state.patterns = builder->patterns;
     builder->state.pending = builder->pending;
     builder->state.previous_clusters = builder->previous;
@@ -468,12 +446,6 @@ static struct erasure_builder *builder_of(struct sr_store *store,
     sr_key_copies_edit(&builder->state, &builder->copies);
     sr_key_copies_add_removed(&builder->state, old);
     return builder;
-}
-
-static void builder_free(struct erasure_builder *builder)
-{
-    sr_free(builder->state.hidden);
-    sr_free(builder);
 }
 
 /* ---- Patterns ---- */
@@ -506,6 +478,7 @@ static void inherit(struct erasure_builder *builder)
     builder->previous[state->n_previous_clusters - 1] = state->cluster_id;
     /* That cluster may have added members and targets after it stored this state. */
     (void)sr_key_copies_add(state, STRONGROOM__KEY_COPY__KIND__CLUSTER, state->cluster_id);
+    state->inherited_revision = builder->store->apply.revision;
     state->key_index = 0;
     state->n_targets = 0;
     state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
@@ -553,6 +526,7 @@ static enum sr_api_error configure(struct erasure_builder *builder,
     if (state->epoch == 0) {
         add_earlier_members(builder);
         state->lineage = command->lineage;
+        state->clock_id = 1;
         state->key_index = store->apply.applied_index + 1;
     } else if (sr_erasure_is_inherited(store, state)) {
         inherit(builder);
@@ -560,8 +534,8 @@ static enum sr_api_error configure(struct erasure_builder *builder,
         return SR_API_NONE; /* another member already configured it */
     }
     state->cluster_id = store->options.cluster_id;
-    state->key_epoch++;
     sr_subjects_advance(store->subjects, command->random.data);
+    enter_epoch(state, command->random);
     return SR_API_NONE;
 }
 
@@ -632,6 +606,20 @@ static enum sr_api_error complete(struct erasure_builder *builder, uint64_t numb
     return SR_API_NONE;
 }
 
+/* The new epoch makes apply look up the rows of puts that are in progress. */
+static enum sr_api_error sweep(struct erasure_builder *builder,
+                               const Strongroom__ErasureSweep *command)
+{
+    enum sr_api_error error = builder->state.key_epoch < UINT32_MAX
+                                  ? sr_sweep_apply(builder->store, &builder->state, command)
+                                  : SR_API_ERASURE_INVALID;
+    if (error == SR_API_NONE) {
+        sr_subjects_advance(builder->store->subjects, NULL);
+        builder->state.key_epoch++;
+    }
+    return error;
+}
+
 /* ---- Dispatch ---- */
 
 static int install(struct erasure_builder *builder, struct sr_statehash *hash, struct sr_err *err)
@@ -639,6 +627,7 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     struct sr_store *store = builder->store;
     struct sr_buf packed = {0};
     builder->state.epoch++;
+    builder->state.hidden_count = sr_hidden_set_summary(sr_subjects_hidden(store->subjects)).count;
     sr_message_append(&packed, &builder->state.base);
     struct sr_system_record *system_record = sr_system_record_new(sr_buf_bytes(&packed), NULL);
     sr_buf_close(&packed);
@@ -650,8 +639,6 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     store->apply.subjects = sr_subjects_point(store->subjects);
     return sr_system_record_install(store, hash, SR_SYSTEM_ERASURE, system_record, err);
 }
-
-SR_DEFINE_AUTO_PTR(builder_free, struct erasure_builder *);
 
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
@@ -667,7 +654,7 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
         }
     }
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
-    SR_AUTO_PTR(builder_free) struct erasure_builder *builder = builder_of(store, old);
+    SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
     if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
         *ret_error = configure(builder, command->configure);
         if (*ret_error == SR_API_NONE) {
@@ -682,7 +669,10 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
     } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
         *ret_error = complete(builder, command->complete->number, wall_ms);
     } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE) {
-        sr_grace_periods_advance(&builder->state, command->elapse->elapsed_ms, wall_ms);
+        sr_grace_periods_advance(&builder->state, store->subjects, sr_view_cipher(change->view),
+                                 command->elapse->elapsed_ms, wall_ms);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SWEEP) {
+        *ret_error = sweep(builder, command->sweep);
     } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION) {
         *ret_error = sr_key_copies_set_location(&builder->state, command->location);
     } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED) {
@@ -703,11 +693,9 @@ int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *has
         return SR_OK;
     }
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
-    struct erasure_builder *builder = builder_of(store, old);
+    SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
     if (is_promotion) {
         sr_grace_periods_restart(&builder->state);
     }
-    int status = install(builder, hash, err);
-    builder_free(builder);
-    return status;
+    return install(builder, hash, err);
 }

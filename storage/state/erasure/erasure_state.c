@@ -27,45 +27,18 @@ static bool is_valid(const Strongroom__ErasureState *state)
             return false;
         }
     }
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        struct sr_bytes subject = sr_bytes_from(state->hidden[i]->subject);
-        if (subject.size == 0 || subject.size > SR_KEY_BYTES_MAX || state->hidden_epoch == 0 ||
-            (i > 0 &&
-             sr_bytes_compare(sr_bytes_from(state->hidden[i - 1]->subject), subject) >= 0)) {
-            return false;
-        }
-    }
-    return state->epoch > 0 && state->epoch < INT64_MAX && state->key_epoch > 0 &&
-           state->completed <= state->erasures && state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
+    return state->clock_id > 0 && state->epoch > 0 && state->epoch < INT64_MAX &&
+           state->key_epoch > 0 && state->completed <= state->erasures &&
+           state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
            state->n_pending <= SR_ERASURES_LISTED_MAX &&
            state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
            state->n_copies <= SR_KEY_COPIES_MAX &&
            state->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
 }
 
-static struct sr_hidden *list_hidden(const Strongroom__ErasureState *state)
-{
-    size_t size = sizeof(struct sr_hidden) + state->n_hidden * sizeof(struct sr_hidden_subject);
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        size += state->hidden[i]->subject.len;
-    }
-    struct sr_hidden *hidden = sr_alloc(size);
-    uint8_t *bytes = (uint8_t *)&hidden->list[state->n_hidden];
-    hidden->count = state->n_hidden;
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        ProtobufCBinaryData subject = state->hidden[i]->subject;
-        memcpy(bytes, subject.data, subject.len);
-        hidden->list[i] =
-            (struct sr_hidden_subject){{bytes, subject.len}, state->hidden[i]->revision};
-        bytes += subject.len;
-    }
-    return hidden;
-}
-
 int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                            struct sr_err *err)
 {
-    (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, (size_t)SR_UNPACK_BYTES_MAX);
     const Strongroom__ErasureState *state =
@@ -75,7 +48,7 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
     system_record->epoch = state != NULL && is_valid(state) ? state->epoch : 0;
     if (system_record->epoch > 0) {
         sr_check(sr_system_record_unpack(system_record, state->base.descriptor) != NULL);
-        system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
+        system_record->hidden = sr_hidden_set_ref(sr_subjects_hidden(store->subjects));
         system_record->cached[PENDING] = (unsigned)(state->erasures - state->completed);
         for (size_t i = 0; i < state->n_targets; i++) {
             system_record->cached[PROBLEMS] += state->targets[i]->error[0] != 0;
@@ -90,7 +63,7 @@ void sr_erasure_state_published(struct sr_store *store,
                                 const struct sr_system_record *system_record)
 {
     sr_gauge_set(&store->metrics.hidden_subjects,
-                 system_record->hidden == NULL ? 0 : (int64_t)system_record->hidden->count);
+                 (int64_t)sr_hidden_set_summary(system_record->hidden).count);
     sr_gauge_set(&store->metrics.erasures_pending, system_record->cached[PENDING]);
     sr_gauge_set(&store->metrics.erasure_problems, system_record->cached[PROBLEMS]);
 }
@@ -104,6 +77,17 @@ const Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
         sr_system_record_message_locked(store, SR_SYSTEM_ERASURE);
     *ret_point = store->published.subjects;
     *ret_index = store->published.applied_index;
+    pthread_mutex_unlock(&store->mutex);
+    return state;
+}
+
+const Strongroom__ErasureState *sr_store_erasure_with(struct sr_store *store,
+                                                      struct sr_hidden_set **ret_hidden)
+{
+    pthread_mutex_lock(&store->mutex);
+    const Strongroom__ErasureState *state =
+        sr_system_record_message_locked(store, SR_SYSTEM_ERASURE);
+    *ret_hidden = sr_hidden_set_ref(sr_hidden_of(store->published_records[SR_SYSTEM_ERASURE]));
     pthread_mutex_unlock(&store->mutex);
     return state;
 }

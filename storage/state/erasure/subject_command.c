@@ -5,9 +5,7 @@
 #include "storage/state/erasure/subject_command.h"
 
 #include "base/alloc.h"
-#include "base/check.h"
 #include "proto/subject.h"
-#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/range.h"
@@ -124,7 +122,7 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
     struct admission *admission = arg;
     struct sr_store *store = admission->store;
     struct sr_bytes encrypted = sr_bytes_from(*value);
-    if (is_put && sr_hidden_find(store->system_records[SR_SYSTEM_ERASURE], key) != NULL) {
+    if (is_put && sr_hidden_set_find(sr_subjects_hidden(store->subjects), key) != NULL) {
         return SR_API_SUBJECT_HIDDEN;
     }
     size_t size =
@@ -174,7 +172,7 @@ bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, stru
     }
     if (!change->subjects_known) {
         struct sr_subject subject = sr_subject_of(sr_view_cipher(change->view), key, value);
-        sr_check(sr_subjects_add(store->subjects, &subject));
+        sr_subjects_use(store->subjects, &subject, store->apply.revision + 1);
         store->apply.subjects = sr_subjects_point(store->subjects);
     }
     return true;

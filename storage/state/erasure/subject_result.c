@@ -12,11 +12,10 @@
 #include "base/secret.h"
 #include "storage/encryption/aead.h"
 #include "storage/encryption/curves.h"
-#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
-#include "storage/mvcc/store_internal.h"
 
-/* Reads the list of subjects and derives one key from theirs. Returns false if one is erased. */
+/* Reads the list of subjects and derives one key from theirs. Returns false if one is erased or
+ * hidden. */
 static bool join_keys(struct sr_store *store, struct sr_reader *reader,
                       uint8_t ret_key[SR_KEY_BYTES])
 {
@@ -29,31 +28,12 @@ static bool join_keys(struct sr_store *store, struct sr_reader *reader,
         struct sr_subject subject;
         sr_read_copy(reader, subject.id, sizeof(subject.id));
         subject.epoch = sr_read_u32(reader);
-        enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, key);
-        has_all = state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW;
+        enum sr_subject_state state = sr_subjects_find(sr_store_subjects(store), &subject, key);
+        has_all = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&
+                  !sr_subjects_info(sr_store_subjects(store), subject.id).is_hidden;
         sr_subject_derive(ret_key, SR_DERIVE_RESULT, (struct sr_bytes){key, sizeof(key)}, ret_key);
     }
     return has_all;
-}
-
-/* Whether the list of subjects at @reader has a hidden one. */
-static bool lists_hidden(struct sr_store *store, struct sr_reader reader)
-{
-    enum { ITEM_BYTES = SR_SUBJECT_ID_BYTES + 4 };
-    const struct sr_system_record *erasure = store->system_records[SR_SYSTEM_ERASURE];
-    const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
-    (void)sr_read_u8(&reader);
-    struct sr_bytes items = sr_read_bytes(&reader, (size_t)sr_read_u16(&reader) * ITEM_BYTES);
-    for (size_t i = 0; hidden != NULL && i < hidden->count; i++) {
-        struct sr_subject subject =
-            sr_subject_named(sr_view_cipher(store->writer), hidden->list[i].prefix);
-        for (size_t at = 0; at < items.size; at += ITEM_BYTES) {
-            if (memcmp(items.data + at, subject.id, SR_SUBJECT_ID_BYTES) == 0) {
-                return true;
-            }
-        }
-    }
-    return false;
 }
 
 /* Wipes @key. */
@@ -117,7 +97,7 @@ int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome
     struct sr_reader reader = sr_reader_of(body->data, body->size);
     uint8_t key[SR_KEY_BYTES];
     int status = SR_CORRUPT;
-    if (!lists_hidden(store, reader) && join_keys(store, &reader, key) &&
+    if (join_keys(store, &reader, key) &&
         sr_reader_left(&reader) >= SR_SALT_BYTES + SR_AEAD_TAG_BYTES) {
         SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = aead_of(key, body->data + reader.offset);
         sr_buf_consume(body, reader.offset + SR_SALT_BYTES);

@@ -343,7 +343,7 @@ static int advance_erasures(struct step *step, uint64_t elapsed_ms)
 {
     SR_SHARED const Strongroom__ErasureState *state =
         sr_system_record_current(step->store, SR_SYSTEM_ERASURE);
-    bool has_hidden = state->n_hidden > 0 && !sr_erasure_is_inherited(step->store, state);
+    bool has_hidden = state->hidden_count > 0 && !sr_erasure_is_inherited(step->store, state);
     Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
     elapse.elapsed_ms = elapsed_ms;
     Strongroom__ErasureChange change = SR_ERASURE_CHANGE(ELAPSE, elapse, &elapse);

@@ -153,8 +153,9 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     put(node, b"person/1/notes", b"one")
     put(node, b"ward/1", b"ward data")
     early = deployment.wait_backed_up()
-    [first] = deployment.target.glob("subjects/*/*")
+    [first] = deployment.target.glob("subjects/*/*.srk")
     old_keys = first.read_bytes()
+    old_pages = {path: path.read_bytes() for path in deployment.target.glob("subjects/*/*.srp")}
     unfinished = deployment.target / ".incoming-keys-0"  # left by a killed upload
     unfinished.write_bytes(old_keys)
     output = Runbook(cluster, "erasure", node, SUBJECT=SUBJECT.decode(), REASON="article 17").run()
@@ -165,7 +166,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     put(node, SUBJECT + b"notes", b"she is back")
     put(node, b"person/2/notes", b"newer than the keys at the target")
     deployment.wait_backed_up()
-    [second] = deployment.target.glob("subjects/*/*")
+    [second] = deployment.target.glob("subjects/*/*.srk")
     second.unlink()  # an operator's mistake
     put(node, b"ward/1", b"ward data")
     deployment.wait_backed_up()
@@ -174,13 +175,15 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     state, old_cluster = records(node), f"{node.status().header.cluster_id:016x}"
     node.kill()
 
-    [second] = deployment.target.glob("subjects/*/*")
+    [second] = deployment.target.glob("subjects/*/*.srk")
     new_keys = second.read_bytes()
     for content, word in ((old_keys, "swapped"), (b"\0\0\0\0" + new_keys[4:], "edited"), (b"", "truncated")):
         second.write_bytes(content)
         assert word in restore_new_cluster(deployment).stderr and not node.data_dir.exists()
     second.unlink()
     first.write_bytes(old_keys)  # these keys would restore the erased subject
+    for path, content in old_pages.items():
+        path.write_bytes(content)
     assert "nor a newer one" in restore_new_cluster(deployment, "--at", str(early)).stderr
     assert "subject keys" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
     assert "4 whose keys are lost" in restore_new_cluster(deployment, "--drop-keyless").stdout
@@ -198,7 +201,8 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
     assert old_cluster in status(node).holders[-1].error and status(node).state.completed == 1
     assert second.read_bytes() == new_keys
-    second.unlink()
+    for path in second.parent.glob(f"{old_cluster}-*"):
+        path.unlink()
     wait_complete(node, 2)
     options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
     assert restore_new_cluster(deployment, *options, "--at", str(early)).returncode == 0

@@ -119,9 +119,9 @@ def test_a_full_disk_rejects_a_request_but_not_a_cancellation(deployment, node):
     node.start()
     wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
     assert "space exceeded" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
-    assert [hidden.subject for hidden in status(node).state.hidden] == [SUBJECT.encode()]
+    assert [hidden.subject for hidden in status(node).hidden] == [SUBJECT.encode()]
     assert "visible again" in as_client(cluster, "app", "--cancel", "--wait", "0").stdout
-    assert not status(node).state.hidden
+    assert not status(node).hidden
 
 
 def test_a_new_leader_ends_the_grace_period(deployment):
@@ -158,8 +158,8 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(depl
     assert restore_new_cluster(deployment, "--at", str(early)).returncode == 0
     set_clock(node, 30 * DAY_S)  # long after the due date, and a new data directory trusts its clock
     deployment.start()
-    wait_for(lambda: all(one.due_ms for one in status(node).state.hidden), "new due dates")
-    assert [one.due_ms > (time.time() + 36 * DAY_S) * 1000 for one in status(node).state.hidden] == [True, True]
+    wait_for(lambda: all(one.due_ms for one in status(node).hidden), "new due dates")
+    assert [one.due_ms > (time.time() + 36 * DAY_S) * 1000 for one in status(node).hidden] == [True, True]
     assert records(node) == {}
     erase(cluster, "person/2/", "--cancel")
     assert records(node) == OTHERS

@@ -83,7 +83,7 @@ def test_a_new_cluster_restarts_the_grace_period(tmp_path, way):
         cluster.apply_policy({"erasure.grace_period": "1s"})
         hide(first, b"person/2/")  # its expiry makes the leader commit the elapsed time early
         wait_complete(first, 1)
-        assert status(first).state.hidden[0].elapsed_ms > 0
+        assert status(first).hidden[0].elapsed_ms > 0
         lose([first])
         started = time.monotonic()
         if way == "promotion":
@@ -96,7 +96,7 @@ def test_a_new_cluster_restarts_the_grace_period(tmp_path, way):
             assert recover(cluster, first, [source], "--i-know-they-are-gone").returncode == 0
             cluster.start()
             wait_for(lambda: status(first).state.previous_clusters, "the new cluster to take over the state")
-        [hidden] = status(survivor).state.hidden
+        [hidden] = status(survivor).hidden
         assert hidden.elapsed_ms == 0 or ELAPSE_INTERVAL_MS <= hidden.elapsed_ms <= (time.monotonic() - started) * 1000
 
 

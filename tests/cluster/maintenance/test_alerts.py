@@ -82,6 +82,7 @@ CASES = {
     "SpaceLow:growth": (70, "db_in_use_bytes", "0+3", "0+2", {"db_limit_bytes": "10000"}),
     "CompactionDenied": (3, "compactions_denied_total", "0 1", "1", {}),
     "SpaceLow:audit": (6, "audit_bytes", "81", "79", {"audit_budget_bytes": "100"}),
+    "CapacityLow": (6, "capacity_used_ratio", "0.81", "0.79", {}),
     "ShareExhausted": (6, "share_used_ratio", "0.81", "0.79", {}),
     "FileDescriptorsLow": (6, "process_open_fds", "91", "89", {"process_max_fds": "100"}),
 }

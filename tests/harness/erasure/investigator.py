@@ -7,6 +7,7 @@ import contextlib
 import ctypes
 import hashlib
 import hmac
+import itertools
 import struct
 import subprocess
 
@@ -19,6 +20,7 @@ from harness import search
 from harness.cluster import BUILD
 
 ENCRYPTED = 1 << 30
+HEAD_BYTES = 68
 
 
 def sha256(data):
@@ -38,6 +40,8 @@ def u32(data, at=0):
 
 
 class Investigator:
+    page_keys = set()  # shared by all searches, so a page is found even if its head is gone.
+
     def __init__(self, recovery_key):
         root = base64.b64decode(recovery_key.read_text().split()[1])[:32]
         self.private = X25519PrivateKey.from_private_bytes(
@@ -45,6 +49,7 @@ class Investigator:
         self.texts = []  # everything read or decrypted
         self.encrypted = set()  # (name, value) of records encrypted with a subject key
         self.keys = set()  # epoch keys and subject keys
+        self.pages = set()  # of a target, not yet decrypted
         self.entries = []  # Raft log entries
 
     def unwrap(self, entry, context):
@@ -54,10 +59,17 @@ class Investigator:
                           b"strongroom recovery 1" + sha256(context) + b"\1", "sha256")
         return decrypt(key, 10, entry[41:89], entry[:9])
 
-    def take_table(self, piece):
-        self.texts.append(piece)
-        first = len(piece) % 56  # an epoch key, or nothing
-        self.keys |= {piece[:32], *(piece[at + 16:at + 48] for at in range(first, len(piece), 56))}
+    def take_part(self, part):
+        """Takes the head or a page of a subject table."""
+        self.texts.append(part)
+        if len(part) == HEAD_BYTES:
+            self.keys.add(part[4:36])
+            return
+        at = 8
+        while at < len(part):
+            key, size = struct.unpack_from(">16x32s24xH", part, at)
+            self.keys.add(key)
+            at += 74 + (size and size + 57 + part[at + 74 + size])
 
     def take_chunks(self, stream):
         self.texts.append(stream)
@@ -92,7 +104,15 @@ class Investigator:
             wrapped = file.index(sha256(ciphertext)) + 32 + 3
             key = self.unwrap(file[wrapped + 89:], name[name.index("subjects/"):].encode())
             plain = decrypt(key, 17, ciphertext)
-            self.take_table(plain[4 + u32(plain):])
+            end = 4 + u32(plain) + HEAD_BYTES
+            self.take_part(plain[end - HEAD_BYTES:end])
+            self.page_keys.update(plain[at:at + 32] for at in range(end, len(plain), 32))
+        elif name.endswith(".srp"):
+            self.pages.add(file)
+        for page, key in itertools.product(set(self.pages), self.page_keys):
+            with contextlib.suppress(InvalidTag):
+                self.take_part(decrypt(key, 17, page))
+                self.pages.discard(page)
         self.texts.append(file)
 
     def read_target(self, directory):
@@ -104,15 +124,10 @@ class Investigator:
     def read_node(self, node):
         """Reads a stopped node. The subject key files come first, because opening the state cleans them up."""
         for path in node.data_dir.rglob("subjects.*"):
-            file, at = path.read_bytes(), 0
-            while at < len(file):
-                size, key_id, salt = struct.unpack_from(">II32s", file, at)
-                if at + 56 + size > len(file):
-                    break  # the node was killed while it appended this frame
-                key = search.hkdf(search.data_keys(node)[key_id], "subjects", salt)
-                self.take_table(decrypt(key, 16, file[at + 40:at + 56 + size],
-                                        struct.pack(">QQ", int(path.suffix[1:]), at)))
-                at += (size + 56 + 511) // 512 * 512
+            file = path.read_bytes()
+            if len(file) > 52 and u32(file) != 0:  # else the node was killed while it created or overwrote the file
+                key = search.hkdf(search.data_keys(node)[u32(file)], "subjects", file[4:36])
+                self.take_part(decrypt(key, 16, file[36:], struct.pack(">Q", int(path.suffix[1:]))))
         self.take_chunks(subprocess.run([BUILD / "tests" / "harness" / "programs" / "dump_datadir",
                                          node.config_path], check=True, capture_output=True).stdout)
         return self

@@ -48,6 +48,7 @@ void backup_init(struct world *world)
 
 void backup_close(struct world *world)
 {
+    sr_buf_close(&world->backup.page_keys);
     if (world->backup.key != NULL) {
         target_close(world);
         sr_recovery_private_free(world->backup.key);

@@ -56,6 +56,7 @@ struct backup {
     uint64_t
         late_until_ns; /* by then, keys that arrived after a takeover must be gone; 0: they are */
 
+    struct sr_buf page_keys; /* the struct sr_key_page of all heads so far */
     struct rpc *call;
     unsigned subjects;  /* written so far */
     uint64_t destroyed; /* bit set of the subjects whose erasure is confirmed for the target */

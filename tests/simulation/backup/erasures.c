@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "storage/backup/subject_keys.h"
+#include "storage/backup/key_page.h"
 #include "tests/simulation/world.h"
 
 static ProtobufCBinaryData subject_of(unsigned number, char text[MODEL_KEY_BYTES])
@@ -28,17 +28,53 @@ static bool has_key(const struct sr_buf *plain, unsigned number)
     return row != NULL && memcmp(row + SR_SUBJECT_ID_BYTES, zeros, sizeof(zeros)) != 0;
 }
 
+static const struct sr_key_page *find_page(const struct backup *backup, const uint8_t *sha256)
+{
+    const uint8_t *found =
+        backup->page_keys.size == 0
+            ? NULL
+            : memmem(backup->page_keys.data, backup->page_keys.size, sha256, SR_SHA256_BYTES);
+    return found == NULL ? NULL : (const void *)(found - offsetof(struct sr_key_page, sha256));
+}
+
+/* Keeps the keys of the head's pages, so that a page is checked even if its head is gone. */
+static void read_head(struct backup *backup, const char *name, struct sr_bytes content)
+{
+    struct sr_archive_keyring keyring = {.recovery_private = backup->key};
+    SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf plain = {0};
+    struct sr_err err;
+    sr_buf_append(&plain, content.data, content.size);
+    sr_check(sr_object_open(name, SR_OBJECT_ANY_SIGNER, &keyring, &plain, &pages, &err) == SR_OK);
+    for (uint32_t i = 0; i < pages.count; i++) {
+        if (find_page(backup, pages.list[i].sha256) == NULL) {
+            sr_buf_append(&backup->page_keys, &pages.list[i], sizeof(pages.list[i]));
+        }
+    }
+}
+
 void erasures_check_object(struct world *world, const char *name, struct sr_bytes content)
 {
-    struct sr_archive_keyring keyring = {.recovery_private = world->backup.key};
     struct sr_subject_keys_name parsed;
     struct sr_buf plain = {0};
-    struct sr_err err;
-    if (world->backup.destroyed == 0 || !sr_subject_keys_parse(name, &parsed)) {
+    uint8_t sha256[SR_SHA256_BYTES];
+    if (!sr_subject_keys_parse(name, &parsed)) {
         return;
     }
-    sr_buf_append(&plain, content.data, content.size);
-    sr_check(sr_object_open(name, SR_OBJECT_ANY_SIGNER, &keyring, &plain, &err) == SR_OK);
+    if (parsed.page == SR_SUBJECT_HEAD) {
+        read_head(&world->backup, name, content);
+        /* The policy starts the first epoch, and each erasure another. */
+        if (parsed.point.epoch <= world->backup.counts.erasures) {
+            world_violate(world, "an erased key may be derived from %s", name);
+        }
+        return;
+    }
+    sr_check(sr_sha256(content, sha256, NULL) == SR_OK);
+    const struct sr_key_page *page = find_page(&world->backup, sha256);
+    if (page == NULL) {
+        return;
+    }
+    sr_check(sr_key_page_decrypt(page, content, &plain, NULL) == SR_OK);
     for (unsigned number = 0; number < ERASURES_SUBJECTS_MAX; number++) {
         if ((world->backup.destroyed >> number & 1) != 0 && has_key(&plain, number)) {
             world_violate(world, "the erased key of subject %u is at the target, in %s", number,

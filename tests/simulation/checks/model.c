@@ -190,15 +190,26 @@ static void compact(struct model *model, int64_t revision)
     }
 }
 
+static int64_t subject_number(ProtobufCBinaryData key)
+{
+    return strtoll((const char *)key.data + strlen(ERASURES_PREFIX), NULL, 10);
+}
+
 /* Each subject has one record, whose key is the subject. */
 static void change_erasure(struct model *model, const Strongroom__ErasureChange *change)
 {
     if (change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         Etcdserverpb__DeleteRangeRequest request = {.key = change->erase->subject};
         delete_keys(model, &request, 0);
-        add_pair(&model->erased,
-                 strtoll((const char *)request.key.data + strlen(ERASURES_PREFIX), NULL, 10), 1);
+        uint64_t bit = UINT64_C(1) << subject_number(request.key);
+        add_pair(&model->erased, subject_number(request.key), 1);
         model->key_epoch++;
+        model->keyed &= ~bit;
+        if ((model->older_keys & bit) == 0) {
+            model->rotated_epoch = model->key_epoch;
+            model->older_keys = model->keyed;
+        }
+        model->older_keys &= ~bit;
     }
 }
 
@@ -208,7 +219,9 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
     size_t before = model->event_count;
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
-        if (command->key_epoch == 0 || command->key_epoch == model->key_epoch) {
+        if (command->key_epoch == 0 || command->key_epoch >= model->rotated_epoch) {
+            model->keyed |=
+                command->key_epoch == 0 ? 0 : UINT64_C(1) << subject_number(command->put->key);
             put(model, command->put);
         }
         break;

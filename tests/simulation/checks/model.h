@@ -46,8 +46,11 @@ struct model {
     size_t key_count;
     struct model_table leases; /* number 0: it has ended */
     struct model_table requests;
-    uint32_t key_epoch;
     bool has_dictionary;
+    uint32_t key_epoch;
+    uint32_t rotated_epoch;    /* that got the last new epoch key */
+    uint64_t older_keys;       /* bit set of the subjects with a key from before that epoch */
+    uint64_t keyed;            /* and of all with a key */
     struct model_table erased; /* the number of the subject of each erasure, in order */
 };
 

@@ -41,7 +41,7 @@ static void *run_controller(void *arg)
 {
     struct member *member = arg;
     struct sr_backup_secret_task secret = {0};
-    struct sr_erasure_task erasure = {0};
+    SR_AUTO(sr_erasure_task_close) struct sr_erasure_task erasure = {0};
     struct sr_controller_options options = {
         .self = member->id,
         .store = member->store,

@@ -157,6 +157,16 @@ const struct sr_store_metrics *sr_store_metrics(const struct sr_store *store)
     return &fake.store;
 }
 
+struct sr_space sr_store_space(struct sr_store *store)
+{
+    (void)store;
+    struct sr_space space = {0};
+    for (size_t i = 0; i < SR_SPACE_RESOURCES; i++) {
+        space.capacities[i] = 1;
+    }
+    return space;
+}
+
 struct sr_shares *sr_store_shares(const struct sr_store *store)
 {
     static struct sr_shares none;

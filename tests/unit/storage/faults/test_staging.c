@@ -118,7 +118,9 @@ static void pack_subject_keys(struct sr_store *store, struct sr_buf *out)
     size_t size = strongroom__erasure_state__get_packed_size(erasures);
     sr_buf_append_u32(out, (uint32_t)size);
     strongroom__erasure_state__pack(erasures, sr_buf_extend(out, size));
-    assert_int_equal(sr_subjects_pack(store->subjects, point, 0, out, NULL), SR_OK);
+    for (uint32_t part = 0; part <= sr_subjects_pages(point); part++) {
+        assert_int_equal(sr_subjects_pack(store->subjects, point, part, out, NULL), SR_OK);
+    }
 }
 
 /* The keys are from after an erasure that the archives lack, so the restore deletes a record. */

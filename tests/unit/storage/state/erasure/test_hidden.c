@@ -330,12 +330,14 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
 
     enum sr_api_error error = SR_API_NONE;
     size_t count = 0;
-    for (; error == SR_API_NONE && count <= SR_HIDDEN_LIST_BYTES_MAX / 400; count++) {
-        (void)snprintf(key, sizeof(key), "p/%0400zu/", count);
+    for (; error == SR_API_NONE && count <= 300; count++) {
+        (void)snprintf(key, sizeof(key), "p/%04000zu/", count);
         error = apply(fixture, hide(key))->error;
     }
     assert_int_equal(error, SR_API_TOO_MANY_HIDDEN);
     apply_fails(fixture, cancel(key), SR_API_SUBJECT_NOT_HIDDEN);
+    fixture_flush(fixture); /* the page has almost its maximum of long subjects */
+    fixture_reopen(fixture);
     applied(fixture, cancel("p/large/"));
 }
 

@@ -34,10 +34,22 @@ static void test_only_writes_whose_keys_have_changed_are_rejected(void **state)
     apply_fails(fixture, configure("*/1/"), SR_API_SUBJECT_PATTERN);
 }
 
+/* Otherwise no new subject could be written during a long series of erasures. */
+static void test_a_first_write_survives_the_erasure_of_older_subjects(void **state)
+{
+    struct fixture *fixture = *state;
+    put_subjects(fixture, 1, 3);
+    applied(fixture, erase("p/1/"));
+    const Strongroom__Command *first = encrypted(fixture, put_text("p/4/", "new"));
+    applied(fixture, hide("p/2/"));
+    applied(fixture, erase("p/3/"));
+    applied(fixture, first);
+}
+
 static void test_a_crash_before_the_commit_replays_with_the_old_keys(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_subject_file file;
+    SR_AUTO(sr_subject_files_close) struct sr_subject_files files = {0};
     struct sr_err err = {0};
     MDB_txn *aborted = NULL;
     put_subjects(fixture, 1, 2);
@@ -50,7 +62,8 @@ static void test_a_crash_before_the_commit_replays_with_the_old_keys(void **stat
                &err); /* flushes the state before both commands */
     assert_int_equal(mdb_txn_begin(fixture->store->lmdb.env, NULL, 0, &aborted), 0);
     struct sr_state before = fixture->store->apply;
-    fixture_ok(sr_subject_file_write(fixture->store, aborted, before.subjects, &file, &err), &err);
+    fixture_ok(sr_subject_files_write(fixture->store, aborted, before.subjects, &files, &err),
+               &err);
     mdb_txn_abort(aborted);
     assert_false(sr_subjects_are_destroyed(fixture->store->subjects, 2));
 
@@ -64,26 +77,22 @@ static void test_a_crash_before_the_commit_replays_with_the_old_keys(void **stat
     assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=swapped 3/3/1");
 }
 
-static void test_the_file_stays_small_and_corruption_is_detected(void **state)
+static void test_corruption_is_detected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_store *store = NULL;
     struct sr_err err = {0};
     char path[128];
-    for (unsigned i = 0; i < 160; i++) {
-        put_subjects(fixture, i, 1);
-        fixture_flush(fixture);
-    }
-    fixture_reopen(fixture);
-    assert_int_equal(read_range(fixture, range_request("p", "q"))->n_kvs, 160);
-    off_t size = (off_t)fixture->store->subject_file.bytes;
-    assert_true(size < 16384);
+    struct stat info;
+    put_subjects(fixture, 0, 100);
+    fixture_flush(fixture);
     sr_store_close(fixture->store);
     fixture->store = NULL;
     fixture_path(fixture, "subjects.2", path);
-    assert_int_equal(truncate(path, size - 450), 0);
+    assert_int_equal(stat(path, &info), 0);
+    assert_int_equal(truncate(path, info.st_size - 450), 0);
     assert_int_equal(sr_store_open(&fixture->options, &store, &err), SR_CORRUPT);
-    assert_int_equal(truncate(path, size), 0);
+    assert_int_equal(truncate(path, info.st_size), 0);
     assert_int_equal(sr_store_open(&fixture->options, &store, &err), SR_CORRUPT);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(sr_store_open(&fixture->options, &store, &err), SR_CORRUPT);
@@ -97,12 +106,14 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     struct sr_snapshot_chunk chunk = {0};
     struct sr_err err = {0};
     static char dir[128];
-    for (unsigned i = 0; i <= SR_SUBJECT_CHUNK_ROWS; i += 128) {
+    for (unsigned i = 0; i <= SR_SUBJECT_PAGE_ROWS; i += 128) {
         put_subjects(fixture, i, 128);
     }
     applied(fixture, erase("p/1/"));
+    applied(fixture, hide("p/2/"));
     fixture_flush(fixture);
-    applied(fixture, erase("p/16400/"));
+    applied(fixture, erase("p/4100/"));
+    applied(fixture, cancel("p/2/"));
     fixture_path(fixture, "staged", dir);
     assert_int_equal(mkdir(dir, 0700), 0);
     struct sr_snapshot_writer_options options = {.dir = dir,
@@ -111,6 +122,9 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
                                                  .member_id = FIXTURE_MEMBER};
     fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
     fixture_ok(sr_snapshot_writer_open(&options, &writer, &err), &err);
+    fixture_flush(fixture);
+    uint32_t epoch = fixture->store->apply.subjects.epoch;
+    assert_false(sr_subjects_are_destroyed(fixture->store->subjects, epoch));
     while (!chunk.last) {
         fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
         fixture_ok(sr_snapshot_writer_put(writer, &chunk, &err), &err);
@@ -118,7 +132,7 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     fixture_ok(sr_snapshot_writer_finish(writer, &err), &err);
     sr_snapshot_writer_close(writer);
 
-    fixture_flush(fixture); /* destroys a key that the snapshot needs */
+    assert_true(sr_subjects_are_destroyed(fixture->store->subjects, epoch));
     fixture_ok(sr_snapshot_reader_seek(reader, &(struct sr_snapshot_position){0}, &err), &err);
     fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
     assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
@@ -126,7 +140,7 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     fixture->options.dir = dir;
     fixture_reopen(fixture);
     assert_int_equal(read_range(fixture, range_request("p", "q"))->n_kvs,
-                     SR_SUBJECT_CHUNK_ROWS + 127);
+                     SR_SUBJECT_PAGE_ROWS + 126);
 }
 
 static void test_an_undecryptable_value_does_not_fail_the_store(void **state)
@@ -222,8 +236,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         subjects_test(test_only_writes_whose_keys_have_changed_are_rejected),
+        subjects_test(test_a_first_write_survives_the_erasure_of_older_subjects),
         subjects_test(test_a_crash_before_the_commit_replays_with_the_old_keys),
-        subjects_test(test_the_file_stays_small_and_corruption_is_detected),
+        subjects_test(test_corruption_is_detected),
         subjects_test(test_a_snapshot_has_the_keys_of_its_point),
         subjects_test(test_a_read_sees_all_of_a_subject_or_nothing),
         subjects_test(test_a_lost_file_is_rewritten),

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests erasure with several pages of subjects (decision 0167), and that subjects do not count forever (decision 0168)."""
+
+import contextlib
+import json
+
+from harness import messages
+from harness.cluster import Cluster, wait_for
+from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import (call, erase, put, records, restore_new_cluster, send, start_with_subjects, status,
+                                     wait_complete)
+
+PAGE_ROWS = 4096
+
+
+def subject(number):
+    return f"person/{number:036}/"
+
+
+def add(node, numbers):
+    with node.channel() as channel:
+        for at in range(0, len(numbers), 128):
+            puts = [{"request_put": {"key": subject(number).encode(), "value": b"v"}} for number in numbers[at:at + 128]]
+            revision = call(channel, messages.TxnRequest(success=puts)).header.revision
+    return revision
+
+
+def start_alone(deployment, **backup):  # noqa: F811
+    node = deployment.nodes[0]
+    deployment.cluster.nodes = [node]
+    node.backup.update(backup)
+    start_with_subjects(deployment.cluster)
+    return node
+
+
+def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):  # noqa: F811
+    cluster, node = deployment.cluster, start_alone(deployment)
+
+    def pages():
+        return sorted(deployment.target.glob("subjects/*/*.srp"))
+
+    def files():
+        return {(path, path.stat().st_mtime_ns) for path in [*pages(), *node.data_dir.glob("state/subjects.*")]}
+
+    deployment.wait_backed_up()
+    early = add(node, range(100))
+    add(node, range(100, 3 * PAGE_ROWS))
+    deployment.wait_backed_up()
+    erase(cluster, subject(0))
+    deployment.wait_backed_up()
+    before = files()
+    erase(cluster, subject(PAGE_ROWS))
+    deployment.wait_backed_up()
+    assert len(before) == 3 + 4 and len(before - files()) == len(files() - before) == 2
+
+    contents = {path: path.read_bytes() for path in pages()}
+    first, second, third = contents
+    first.unlink()
+    put(node, b"ward/1", b"")
+    deployment.wait_backed_up()
+    assert first.read_bytes() == contents[first]
+    second.write_bytes(contents[third])
+    assert "edited" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
+    cluster.strongroom("backup", "create")
+    assert second.read_bytes() == contents[second]
+
+    node.kill()
+    third.unlink()
+    assert "is missing" in restore_new_cluster(deployment).stderr
+    third.write_bytes(contents[third])
+    assert restore_new_cluster(deployment).returncode == 0
+    assert len(records(deployment.start())) == 3 * PAGE_ROWS - 1
+    assert restore_new_cluster(deployment, "--at", str(early)).returncode == 0
+    assert len(records(deployment.start())) == status(node).subjects == 99
+
+
+def test_one_command_erases_a_list_of_subjects(tmp_path):
+    count = 5500  # more than fit in one message, or in a page
+    with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
+        [node] = cluster.nodes
+        cluster.pki.client("officer")
+        node.grace_period_ms, node.administrators = None, ["app", "officer"]
+        start_with_subjects(cluster)
+        add(node, range(count + 1))
+
+        def run(numbers, *options, last="", **how):
+            (tmp_path / "list").write_text("".join(subject(number) + "\r\n" for number in numbers) + last)
+            return cluster.strongroom("erase", "--from", tmp_path / "list", "--reason", "the provider left", "--json",
+                                      *options, **how)
+
+        assert "person/typo" in run(range(count), "--yes", last="person/typo", check=False).stderr
+        assert run(range(count), check=False).returncode == 2 and not status(node).hidden
+        assert json.loads(run([0, *range(count)], "--yes").stdout)["subjects"] == count
+        assert node.stop() == 0
+        cluster.start()
+        assert len(records(node)) == 1 and status(node).state.hidden_count == count
+        hidden = json.loads(cluster.strongroom("erase", "--status", "--json").stdout)["hidden"]
+        assert [one["subject"] for one in hidden] == [subject(number) for number in range(count)]
+        assert len(cluster.strongroom("pending", "list", "--json").stdout.splitlines()) == count
+
+        run(range(100), "--cancel")
+        assert "after 100 of 400" in run(range(400), "--confirm", "--yes", check=False).stderr
+        done = json.loads(run(range(400), "--confirm", "--yes", client="officer").stdout)
+        assert (done["subjects"], done["skipped"], done["complete"]) == (300, 100, True)
+        cluster.apply_policy({"erasure.grace_period": "1s"})
+        run(range(50), "--yes")
+        wait_complete(node, 350)
+        assert len(records(node)) == 51 and status(node).state.hidden_count == count - 400
+
+
+def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    cluster.storage["sweep_min_subjects"] = 1
+    node = start_alone(deployment, retention={"last": 3, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
+                       restore_test={"enabled": False})
+    add(node, range(3))
+    deployment.wait_backed_up()
+    cluster.strongroom("backup", "create")
+    erase(cluster, subject(0))
+    send(node, messages.DeleteRangeRequest(key=subject(1).encode()))
+    revision = put(node, b"ward/1", b"")
+    deployment.wait_backed_up()
+    cluster.etcdctl("compact", str(revision))
+    wait_for(lambda: status(node).state.sweeps >= 2, "two sweeps")
+
+    def query():
+        return send(node, messages.ErasureQueryRequest(subject=subject(0).encode())).state
+
+    for count in range(5):
+        assert count > 1 or (status(node).subjects, query()) == (2, messages.ErasureQueryResponse.COMPLETE)
+        put(node, b"ward/1", b"")
+        deployment.wait_backed_up()
+        cluster.strongroom("backup", "create")
+    wait_for(lambda: (status(node).subjects, query()) == (1, messages.ErasureQueryResponse.NONE), "the removal")
+    put(node, subject(1).encode(), b"back")
+    deployment.wait_backed_up()
+    state = records(node)
+    assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == state
