@@ -16,6 +16,7 @@ import typing
 
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 from python_clients import python_calls
+from record_size import record_bytes
 from records import records
 from scale import audit_search, audit_since, erasure_bytes, erasure_latency
 from shares import under_attack
@@ -25,10 +26,11 @@ RECORD = 2 * KB
 # The options of each group's clusters.
 GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
           "audit": {"subjects": True, "voters": (1,)},
+          "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},
           "small": {}, "python": {}, "shares": {},
           "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
-SCALE_GROUPS = {"erasure", "audit"}  # compared only with an older build
+SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
 NOT_IN_ETCD = {"get-at", "shares"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
@@ -380,6 +382,8 @@ ROWS = {
        for name, command in (("search-key", "audit search --key"), ("search-subject", "audit search --prefix"),
                              ("search-end-user", "audit search --on-behalf-of"), ("export-subject", "export --subject"))},
     "search-since": row("audit", "`audit search --since`, 10 million entries", "ms", audit_since, once=True),
+    "fhir-node": row("fhir", "a FHIR record on a node", "B", record_bytes, once=True, place="node"),
+    "fhir-backup": row("fhir", "a FHIR record in a full backup", "B", record_bytes, once=True, place="backup"),
     "get-1": row("small", "get of 256 B, 1 client", "/s", gets, size=256, clients=1),
     "get": row("small", "get of 256 B, 64 clients", "/s", gets, size=256, clients=64),
     "get-2k": row("small", "get of 2 KB, 64 clients", "/s", gets, size=RECORD, clients=64),
