@@ -3,13 +3,13 @@
  * Exports process metrics from /proc and getrusage, under the names that the Prometheus client
  * libraries use. Metrics that cannot be read are omitted.
  */
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "base/file.h"
 #include "node/admin/exposition.h"
 #include "node/admin/metrics_page.h"
@@ -45,15 +45,14 @@ static size_t read_stat(long long fields[STAT_FIELDS])
 
 static long long count_open_files(void)
 {
-    DIR *dir = opendir("/proc/self/fd");
-    if (dir == NULL) {
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, "/proc/self/fd")) {
         return -1;
     }
-    long long count = -1; /* exclude the descriptor of opendir */
-    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        count += entry->d_name[0] != '.';
+    long long count = -1; /* exclude the descriptor of the listing */
+    while (sr_dir_next(&dir) != NULL) {
+        count++;
     }
-    closedir(dir);
     return count;
 }
 

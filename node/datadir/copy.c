@@ -5,7 +5,6 @@
  */
 #include "node/datadir/copy.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "proto/file_names.h"
 
@@ -66,25 +66,7 @@ static int copy_file(const char *from, const char *to, const char *name, uint64_
     return SR_OK;
 }
 
-/* Copies all files in @dir, whose path is @from. It must have no subdirectories. */
-static int copy_files(DIR *dir, const char *from, const char *to, uint64_t *changed_ms,
-                      struct sr_err *err)
-{
-    for (;;) {
-        errno = 0;
-        const struct dirent *entry = readdir(dir);
-        if (entry == NULL) { /* also on error, which must not silently skip files */
-            return errno == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read %s", from);
-        }
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-            strcmp(entry->d_name, SR_FILE_DATABASE_LOCK) == 0) {
-            continue;
-        }
-        SR_TRY(copy_file(from, to, entry->d_name, changed_ms, err));
-    }
-}
-
-/* Copy the directory @name in @from into the directory @to. */
+/* Copy the directory @name in @from into the directory @to. It must have no subdirectories. */
 static int copy_dir(const char *from, const char *to, const char *name, uint64_t *changed_ms,
                     struct sr_err *err)
 {
@@ -93,13 +75,16 @@ static int copy_dir(const char *from, const char *to, const char *name, uint64_t
     if (mkdir(copy, 0700) != 0) {
         return sr_err_errno(err, SR_IO, errno, "create %s", copy);
     }
-    DIR *dir = opendir(source);
-    if (dir == NULL) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", source);
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, source)) {
+        return sr_err_errno(err, SR_IO, errno, "read %s", source);
     }
-    int status = copy_files(dir, source, copy, changed_ms, err);
-    closedir(dir);
-    return status;
+    for (const char *file; (file = sr_dir_next(&dir)) != NULL;) {
+        if (strcmp(file, SR_FILE_DATABASE_LOCK) != 0) {
+            SR_TRY(copy_file(source, copy, file, changed_ms, err));
+        }
+    }
+    return SR_OK;
 }
 
 int sr_copy_datadir(const char *from, const char *to, uint64_t *ret_changed_ms, struct sr_err *err)

@@ -6,7 +6,6 @@
  */
 #include "node/datadir/destination.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -16,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "base/file.h"
 #include "proto/file_names.h"
 
@@ -117,10 +117,9 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 
 static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
-    return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
-           (dest->is_mount && (strcmp(name, "lost+found") == 0 ||
-                               strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
-                               strcmp(name, strrchr(dest->work, '/') + 1) == 0));
+    return dest->is_mount && (strcmp(name, "lost+found") == 0 ||
+                              strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
+                              strcmp(name, strrchr(dest->work, '/') + 1) == 0);
 }
 
 /* Call @call for each entry of @dir, except those of the file system and our own. */
@@ -129,21 +128,16 @@ static int for_each_entry(const struct sr_destination *dest, const char *dir,
                                       const char *name, void *arg, struct sr_err *err),
                           void *arg, struct sr_err *err)
 {
-    DIR *stream = opendir(dir);
-    if (stream == NULL) {
-        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", dir);
+    SR_AUTO(sr_dir_close) struct sr_dir listing = {0};
+    if (!sr_dir_read(&listing, AT_FDCWD, dir)) {
+        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "read %s", dir);
     }
-    errno = 0;
-    int status = SR_OK;
-    for (const struct dirent *entry = readdir(stream); entry != NULL && status == SR_OK;
-         entry = readdir(stream)) {
-        status = is_ignored(dest, entry->d_name) ? SR_OK : call(dest, dir, entry->d_name, arg, err);
-        errno = 0;
+    for (const char *name; (name = sr_dir_next(&listing)) != NULL;) {
+        if (!is_ignored(dest, name)) {
+            SR_TRY(call(dest, dir, name, arg, err));
+        }
     }
-    int failed = errno;
-    closedir(stream);
-    SR_TRY(status);
-    return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, failed, "read %s", dir);
+    return SR_OK;
 }
 
 static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name,
@@ -208,19 +202,11 @@ static int chown_entry(int dir_fd, const char *name, const struct sr_destination
 
 static int chown_children(int dir_fd, const struct sr_destination *dest, unsigned depth)
 {
-    int failed = 0;
-    int fd = dup(dir_fd);
-    DIR *stream = fd < 0 ? NULL : fdopendir(fd);
-    if (stream == NULL) {
-        return errno;
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    int failed = sr_dir_read(&dir, dir_fd, ".") ? 0 : errno;
+    for (const char *name; failed == 0 && (name = sr_dir_next(&dir)) != NULL;) {
+        failed = chown_entry(dir_fd, name, dest, depth);
     }
-    for (const struct dirent *entry = readdir(stream); entry != NULL && failed == 0;
-         entry = readdir(stream)) {
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
-            failed = chown_entry(dir_fd, entry->d_name, dest, depth);
-        }
-    }
-    closedir(stream);
     return failed;
 }
 

@@ -9,7 +9,6 @@
  */
 #include "node/datadir/install.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
@@ -52,40 +52,38 @@ static int move(const char *from, const char *to, struct sr_err *err)
                                  : sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to);
 }
 
-void sr_shred_subject_keys(const char *state_path)
+int sr_shred_subject_keys(const char *state_path, struct sr_err *err)
 {
-    DIR *dir = opendir(state_path);
-    if (dir == NULL) {
-        return;
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, state_path)) {
+        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "read %s", state_path);
     }
-    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        int fd = strncmp(entry->d_name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0
-                     ? openat(dirfd(dir), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        int fd = strncmp(name, SR_FILE_SUBJECTS ".", strlen(SR_FILE_SUBJECTS ".")) == 0
+                     ? openat(dir.fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
                      : -1;
         if (fd >= 0) {
             sr_shred(fd);
             close(fd);
         }
     }
-    closedir(dir);
+    return SR_OK;
 }
 
 /* Remove @path and its files. It has no directories, and may be missing. */
 static int remove_dir(const char *path, struct sr_err *err)
 {
-    sr_shred_subject_keys(path);
-    DIR *dir = opendir(path);
+    SR_TRY(sr_shred_subject_keys(path, err));
     int failed = 0;
-    if (dir == NULL) {
-        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", path);
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, path)) {
+        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "read %s", path);
     }
-    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-            unlinkat(dirfd(dir), entry->d_name, 0) != 0) {
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        if (unlinkat(dir.fd, name, 0) != 0) {
             failed = errno;
         }
     }
-    closedir(dir);
     if (failed == 0 && rmdir(path) != 0) {
         failed = errno;
     }

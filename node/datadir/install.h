@@ -32,8 +32,9 @@ bool sr_incoming_is_complete(const struct sr_datadir *dir);
 int sr_incoming_discard(const struct sr_datadir *dir, struct sr_err *err);
 
 /* Overwrites the subject key files of a closed state that is about to be deleted, so that the keys
- * do not stay in free blocks (storage/mvcc/erasure/subject_file.h). Blocks, and ignores errors. */
-void sr_shred_subject_keys(const char *state_path);
+ * do not stay in free blocks (storage/mvcc/erasure/subject_file.h). Blocks. The directory may be
+ * missing. SR_IO: it cannot be listed. Errors of single files are ignored. */
+int sr_shred_subject_keys(const char *state_path, struct sr_err *err);
 
 struct sr_install_options {
     struct sr_store_options store; /* dir is ignored */

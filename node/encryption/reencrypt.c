@@ -261,8 +261,7 @@ int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
          * destroy. And an exchange must be durable before the old state is deleted. */
         sr_consensus_hold(reencrypt->consensus, 1);
         SR_TRY(sr_file_sync_dir(reencrypt->dir->path, err));
-        char state[PATH_MAX];
-        sr_shred_subject_keys(sr_path_join(state, reencrypt->dir->path, COPY_DIR));
+        SR_TRY(sr_shred_subject_keys(SR_PATH(reencrypt->dir->path, COPY_DIR), err));
         SR_TRY(sr_tree_remove_slowly(path, reencrypt->stop, err));
     }
     sr_consensus_hold(reencrypt->consensus, 0);

@@ -5,7 +5,6 @@
  */
 #include "node/seal/sealed.h"
 
-#include <dirent.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "node/admin/port_tls.h"
 #include "node/datadir/audit_spool.h"
 #include "node/datadir/datadir.h"
@@ -43,16 +43,14 @@ static struct {
 /* Commands that fetch keys and credentials lead process groups of their own. The wiper does not. */
 static void kill_commands(void)
 {
-    DIR *all = opendir("/proc");
-    for (struct dirent *entry = NULL; all != NULL && (entry = readdir(all)) != NULL;) {
-        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    (void)sr_dir_read(&dir, AT_FDCWD, "/proc"); /* sealing must continue after an error */
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        pid_t pid = (pid_t)strtol(name, NULL, 10);
         siginfo_t info;
         if (pid > 1 && waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
             (void)kill(-pid, SIGKILL);
         }
-    }
-    if (all != NULL) {
-        closedir(all);
     }
 }
 

@@ -12,7 +12,6 @@
  * The new header records where N ends, so anything that an unsynced write left beyond that point is
  * never read.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -22,6 +21,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/dir.h"
 #include "proto/file_names.h"
 #include "storage/raftlog/internal.h"
 
@@ -88,25 +88,12 @@ static int compare_numbers(const void *a, const void *b)
 static int list_directory(struct sr_raftlog *log, struct listing *ret, struct sr_err *err)
 {
     sr_check(ret->count == 0);
-    int fd = openat(log->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    if (dir == NULL) {
-        int status = sr_err_errno(err, SR_IO, errno, "list the directory");
-        if (fd >= 0) {
-            close(fd);
-        }
-        return status;
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, log->dir_fd, ".")) {
+        return sr_err_errno(err, SR_IO, errno, "list the directory");
     }
-    struct dirent *entry;
-    errno = 0;
-    while ((entry = readdir(dir)) != NULL) {
-        add_name(ret, entry->d_name);
-        errno = 0;
-    }
-    int failed = errno;
-    closedir(dir);
-    if (failed != 0) {
-        return sr_err_errno(err, SR_IO, failed, "list the directory");
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        add_name(ret, name);
     }
     if (ret->count > 0) {
         qsort(ret->numbers, ret->count, sizeof(*ret->numbers), compare_numbers);

@@ -10,7 +10,6 @@
  * A call on DIR may hang if the mount's server is unreachable. So only the worker thread of
  * detached.h accesses DIR, and opening the target does not.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -24,6 +23,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/dir.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/rate_limit.h"
@@ -431,18 +431,20 @@ static bool may_match(const char *name, const char *prefix)
     return strncmp(name, prefix, name_size < prefix_size ? name_size : prefix_size) == 0;
 }
 
-static void classify_entry(DIR *dir, const struct dirent *entry, const char *parent,
-                           const char *prefix, struct sr_file_names *files,
-                           struct sr_file_names *dirs)
+static int classify_entry(const struct sr_dir *dir, const char *entry, const char *parent,
+                          const char *prefix, struct sr_file_names *files,
+                          struct sr_file_names *dirs, struct sr_err *err)
 {
     char name[SR_TARGET_NAME_MAX + 1];
     /* Most file systems report the type, which saves a call for each of many files. */
-    struct stat info = {.st_mode = DTTOIF(entry->d_type)};
-    int size = snprintf(name, sizeof(name), "%s%s", parent, entry->d_name);
-    if (size >= SR_TARGET_NAME_MAX || !may_match(name, prefix) || !sr_target_name_is_valid(name) ||
-        (entry->d_type == DT_UNKNOWN &&
-         fstatat(dirfd(dir), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) != 0)) {
-        return;
+    struct stat info = {.st_mode = DTTOIF(dir->type)};
+    int size = snprintf(name, sizeof(name), "%s%s", parent, entry);
+    if (size >= SR_TARGET_NAME_MAX || !may_match(name, prefix) || !sr_target_name_is_valid(name)) {
+        return SR_OK;
+    }
+    if (dir->type == DT_UNKNOWN && fstatat(dir->fd, entry, &info, AT_SYMLINK_NOFOLLOW) != 0) {
+        /* NFS reports a file that another client has removed as stale. */
+        return errno == ENOENT || errno == ESTALE ? SR_OK : sr_file_fail(err, "read the directory");
     }
     if (S_ISREG(info.st_mode) && strncmp(name, prefix, strlen(prefix)) == 0) {
         add_name(files, name);
@@ -452,27 +454,24 @@ static void classify_entry(DIR *dir, const struct dirent *entry, const char *par
             add_name(dirs, name);
         }
     }
+    return SR_OK;
 }
 
 static int walk_one(const char *root, const char *parent, const char *prefix,
                     struct sr_file_names *files, struct sr_file_names *dirs, struct sr_err *err)
 {
     const char *path = SR_PATH(root, parent);
-    DIR *dir = opendir(path);
-    if (dir == NULL) {
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, path)) {
         return errno == ENOENT && parent[0] != 0
                    ? SR_OK
                    : sr_err_errno(err, errno == EACCES ? SR_REJECTED : SR_IO, errno,
                                   "read the directory");
     }
-    errno = 0;
-    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        classify_entry(dir, entry, parent, prefix, files, dirs);
-        errno = 0;
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        SR_TRY(classify_entry(&dir, name, parent, prefix, files, dirs, err));
     }
-    int status = errno == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read the directory");
-    closedir(dir);
-    return status;
+    return SR_OK;
 }
 
 /* Adds the names of all files under @dir that start with @prefix, in strcmp order. Skips invalid
@@ -563,18 +562,17 @@ static int file_clean(struct sr_target *target, const char *prefix, uint64_t bef
                       uint64_t *ret_count, struct sr_err *err)
 {
     const char *incoming = sr_file_incoming_of(prefix);
-    DIR *dir = opendir(sr_file_target_of(target)->dir);
-    if (dir == NULL) {
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, sr_file_target_of(target)->dir)) {
         return sr_file_fail(err, "the directory");
     }
     int status = SR_OK;
-    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        if (strncmp(entry->d_name, incoming, strlen(incoming)) == 0 &&
-            clean_file(dirfd(dir), entry->d_name, before_ms, ret_count) != 0 && errno != ENOENT) {
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        if (strncmp(name, incoming, strlen(incoming)) == 0 &&
+            clean_file(dir.fd, name, before_ms, ret_count) != 0 && errno != ENOENT) {
             status = sr_file_fail(err, "remove an unfinished file");
         }
     }
-    closedir(dir);
     return status;
 }
 

@@ -373,7 +373,8 @@ int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *er
     int status = SR_OK;
     while (status == SR_OK && (found = fts_read(walk)) != NULL) {
         const char *end = strrchr(found->fts_name, '.');
-        if (found->fts_info == FTS_DNR) {
+        if (found->fts_info == FTS_DNR || found->fts_info == FTS_ERR ||
+            (found->fts_info == FTS_NS && found->fts_errno != ENOENT)) {
             status = sr_err_errno(err, SR_IO, found->fts_errno, "read %s", found->fts_path);
         } else if (found->fts_info == FTS_F &&
                    (found->fts_level == 0 || (end != NULL && strcmp(end, ".srm") == 0))) {

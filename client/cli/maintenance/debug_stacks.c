@@ -4,7 +4,6 @@
  * pauses one thread at a time. PTRACE_SEIZE sends no SIGSTOP, so the thread resumes however that
  * child exits (decision 0059).
  */
-#include <dirent.h>
 #include <elfutils/libdwfl.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -17,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "base/file.h"
 #include "client/cli/maintenance/debug.h"
 #include "client/cli/util/input.h"
@@ -36,17 +36,16 @@ static bool has_open(pid_t pid, const struct stat *file)
 {
     char path[32];
     snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-    DIR *dir = opendir(path);
-    if (dir == NULL) {
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, path)) {
         return false;
     }
     bool has = false;
-    for (const struct dirent *entry; !has && (entry = readdir(dir)) != NULL;) {
+    for (const char *name; !has && (name = sr_dir_next(&dir)) != NULL;) {
         struct stat found;
-        has = fstatat(dirfd(dir), entry->d_name, &found, 0) == 0 && found.st_dev == file->st_dev &&
+        has = fstatat(dir.fd, name, &found, 0) == 0 && found.st_dev == file->st_dev &&
               found.st_ino == file->st_ino;
     }
-    closedir(dir);
     return has;
 }
 
@@ -150,19 +149,18 @@ int debug_stacks(pid_t pid, struct sr_buf *out, struct sr_err *err)
 {
     char path[32];
     snprintf(path, sizeof(path), "/proc/%d/task", pid);
-    DIR *threads = opendir(path);
-    if (threads == NULL) {
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, path)) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
     unsigned failed = 0;
-    for (const struct dirent *entry = readdir(threads); entry != NULL; entry = readdir(threads)) {
-        struct stack stack = {.pid = pid, .thread = (pid_t)strtol(entry->d_name, NULL, 10)};
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        struct stack stack = {.pid = pid, .thread = (pid_t)strtol(name, NULL, 10)};
         if (stack.thread > 0) {
             add_kernel_view(&stack, out);
             failed += debug_capture(print_stack, &stack, THREAD_SECONDS, out, err) != SR_OK;
         }
     }
-    closedir(threads);
     return failed == 0
                ? SR_OK
                : sr_err_prefix(err, "%u threads (requires root with CAP_SYS_PTRACE)", failed);

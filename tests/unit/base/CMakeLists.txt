@@ -10,7 +10,7 @@ strongroom_test(base_log test_log.c sr_base)
 strongroom_test(base_clock test_clock.c sr_base REAL_CLOCK)
 strongroom_test(base_checked_clock test_checked_clock.c sr_base LABELS single-threaded)
 strongroom_test(base_secret test_secret.c sr_base LABELS single-threaded)
-strongroom_test(base_tree test_tree.c sr_datadir LABELS single-threaded)
+strongroom_test(base_tree test_tree.c sr_datadir)
 target_link_options(test_base_tree PRIVATE -Wl,--wrap=readdir,--wrap=readdir64) # to inject failures
 strongroom_test(base_rate_limit test_rate_limit.c sr_base LABELS single-threaded)
 strongroom_test(base_json test_json.c sr_base LABELS single-threaded)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests copying a data directory, which must copy everything or fail, and removing a directory tree
- * gradually.
+ * Tests that copying or cleaning a directory covers everything or fails, and removing a directory
+ * tree gradually.
  */
 #include "tests/unit/cmocka.h"
 
@@ -17,6 +17,8 @@
 
 #include "base/tree.h"
 #include "node/datadir/copy.h"
+#include "node/datadir/install.h"
+#include "storage/target/target.h"
 #include "tests/unit/environment.h"
 
 static char dir[64];
@@ -124,6 +126,24 @@ static void a_directory_that_cannot_be_read_is_an_error(void **state)
     assert_true(failures >= 7); /* four names in log, three in state, and the end of each */
 }
 
+/* Both may leave subject keys behind. */
+static void cleaning_fails_if_the_directory_cannot_be_read(void **state)
+{
+    (void)state;
+    struct sr_err err = {0};
+    struct sr_target *target = NULL;
+    uint64_t count = 0;
+    char url[128];
+    snprintf(url, sizeof(url), "file://%s", dir);
+    assert_int_equal(sr_target_open(&(struct sr_target_config){.url = url}, &target, &err), SR_OK);
+    calls_left = 2;
+    assert_int_equal(sr_target_clean(target, SR_TARGET_KEYS_PREFIX, 0, &count, &err), SR_IO);
+    sr_target_close(target);
+    calls_left = 2;
+    assert_int_equal(sr_shred_subject_keys(in_dir("from/state"), &err), SR_IO);
+    assert_int_equal(sr_shred_subject_keys(in_dir("missing"), &err), SR_OK);
+}
+
 #define LARGE ((off_t)100 * 1024 * 1024)
 
 /* Creates a tree with a large file and a symbolic link to a file outside the tree. The hard link
@@ -177,6 +197,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(everything_is_copied),
         TEST(a_directory_that_cannot_be_read_is_an_error),
+        TEST(cleaning_fails_if_the_directory_cannot_be_read),
         TEST(slow_removal_truncates_large_files_gradually),
         TEST(slow_removal_skips_truncation_when_stopped),
     };
