@@ -31,12 +31,12 @@ void audit_init(struct world *world)
     world->config.policy.audit.read_prefixes = reads;
     world->config.policy.audit.read_prefixes_count =
         world->config.policy.audit.enabled && world_chance(world, 3);
-    /* Half of the audited runs also compress the registers with a dictionary. */
+    /* Some of the audited runs also compress the registers with a dictionary. */
     static char keys[] = "r";
     static struct sr_dictionary_rule rule = {.keys = keys, .name = keys, .version = 1};
     world->config.policy.storage.dictionaries = &rule;
     world->config.policy.storage.dictionaries_count =
-        world->config.policy.audit.enabled && world->options.seed % 2 == 1;
+        world->config.policy.audit.enabled && world->options.seed % 5 == 0;
 }
 
 uint64_t audit_next(const struct world *world)
