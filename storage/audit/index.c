@@ -148,7 +148,7 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
     }
 }
 
-bool sr_audit_indexer_has_room(const struct sr_audit_indexer *indexer)
+bool sr_audit_indexer_has_space(const struct sr_audit_indexer *indexer)
 {
     return indexer->last + 1 - indexer->first < SR_AUDIT_PAGE_ENTRIES;
 }
@@ -156,7 +156,7 @@ bool sr_audit_indexer_has_room(const struct sr_audit_indexer *indexer)
 int sr_audit_indexer_add(struct sr_audit_indexer *indexer, const struct sr_audit_block *block,
                          struct sr_err *err)
 {
-    sr_check(sr_audit_indexer_has_room(indexer));
+    sr_check(sr_audit_indexer_has_space(indexer));
     if (indexer->first == 0) {
         indexer->first = block->first;
         indexer->min_ms = UINT64_MAX;

@@ -39,10 +39,10 @@ struct sr_audit_indexer {
 
 /* How many bytes of blocks a page on a node covers. */
 size_t sr_audit_page_bytes(void);
-/* Adds @block, which follows the previous one. The page must have room. SR_CORRUPT. */
+/* Adds @block, which follows the previous one. The page must have space. SR_CORRUPT. */
 int sr_audit_indexer_add(struct sr_audit_indexer *indexer, const struct sr_audit_block *block,
                          struct sr_err *err);
-bool sr_audit_indexer_has_room(const struct sr_audit_indexer *indexer);
+bool sr_audit_indexer_has_space(const struct sr_audit_indexer *indexer);
 void sr_audit_indexer_finish(struct sr_audit_indexer *indexer);
 void sr_audit_indexer_close(struct sr_audit_indexer *indexer); /* wipes */
 

@@ -42,7 +42,7 @@ static int add_page(struct sr_reader *blocks, struct sr_buf *pages, struct sr_bu
     SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
     struct sr_reader again = *blocks;
     struct sr_audit_block block;
-    while (sr_reader_left(blocks) > 0 && sr_audit_indexer_has_room(&indexer)) {
+    while (sr_reader_left(blocks) > 0 && sr_audit_indexer_has_space(&indexer)) {
         sr_check(sr_audit_block_read(blocks, &block));
         SR_TRY(sr_audit_indexer_add(&indexer, &block, err));
     }

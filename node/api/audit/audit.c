@@ -210,7 +210,7 @@ static void name_reader(struct sr_api *api, const struct sr_call *call, struct s
 }
 
 /* Finds the audited read that @call continues after the entry @after. A reader cannot go back, so
- * one audit entry covers at most one pass over the log. */
+ * one audit entry covers at most one scan of the log. */
 static struct api_audit_reader *find_reader(struct sr_api *api, const struct sr_call *call,
                                             uint64_t after)
 {

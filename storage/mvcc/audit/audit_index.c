@@ -61,7 +61,7 @@ static int put_page(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_in
 static int add_page(struct sr_lmdb *lmdb, struct sr_audit_cursor *cursor, struct sr_err *err)
 {
     SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
-    while (indexer.bytes < sr_audit_page_bytes() && sr_audit_indexer_has_room(&indexer)) {
+    while (indexer.bytes < sr_audit_page_bytes() && sr_audit_indexer_has_space(&indexer)) {
         struct sr_audit_block block;
         if (cursor->at.number == cursor->span.head.number) {
             lmdb->audit_page_lacks = (int64_t)(sr_audit_page_bytes() - indexer.bytes);

@@ -249,8 +249,8 @@ def test_only_matching_segments_are_fetched(intact):
     other.write_bytes(content)
     index = intact.segments[0].with_suffix(".sri")
     assert b"audit.replace" not in index.read_bytes()
-    for damage in (lambda: shutil.copy(other.with_suffix(".sri"), index), other.with_suffix(".sri").unlink):
-        damage()
+    for corrupt in (lambda: shutil.copy(other.with_suffix(".sri"), index), other.with_suffix(".sri").unlink):
+        corrupt()
         slow = audit(cluster, *words)
         assert slow.stdout == found.stdout and "without their indexes" in slow.stderr
 

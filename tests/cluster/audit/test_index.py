@@ -7,7 +7,7 @@ import os
 import pytest
 
 from harness import messages as m
-from harness.audit.cluster import INCOMPLETE, configure, now, status
+from harness.audit.cluster import INCOMPLETE, configure, now, search, status
 from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.erasure.cluster import call
@@ -116,3 +116,17 @@ def test_pages_with_wrong_times_are_reported(one_node):
     flush(one_node)
     for key, code in (("behind", INCOMPLETE), ("ahead", INCOMPLETE), ("last", 0)):
         assert compare(one_node, "audit", "search", "--writes", "--key", key, "--since", "1h", "--until", now()).returncode == code
+
+
+def test_a_key_rotation_rebuilds_the_index_of_each_member(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
+        configure(cluster.nodes)
+        cluster.start()
+        for _ in range(3):
+            cluster.put("person/1/a", "x")
+            pad(cluster, 0.8)
+        cluster.strongroom("key", "rotate", "data")
+        cluster.wait_ready()
+        for node in cluster.nodes:
+            assert len(search(cluster, "--key", "person/1/a", nodes=[node])) == 3
+        Report(cluster).expect("log", "ok", "Only the blocks that the index selected")

@@ -158,12 +158,14 @@ static void a_search_equals_a_scan_after_restarts_and_tampering(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, audit_on());
+    struct sr_audit_link base = {0};
     for (unsigned i = 1; i <= 3000; i++) { /* more pages than one call reads */
         char key[32];
         (void)snprintf(key, sizeof(key), "person/%u/a", i % 100);
         Strongroom__Command *command = put_text(key, "");
         command->wall_ms = i % 1700; /* the clock steps back */
         applied(fixture, command);
+        base = i == 297 ? sr_store_audit_span(fixture->store).head : base;
         if (i % 995 == 0) {
             fixture_flush(fixture);
             fixture_reopen(fixture);
@@ -176,7 +178,11 @@ static void a_search_equals_a_scan_after_restarts_and_tampering(void **state)
         compare(fixture, (Strongroom__V1__AuditFilter){.since_ms = 500, .until_ms = 520}), 42,
         1500);
 
+    fixture->store->apply.audit.base = base; /* as a prune or a move does */
+    applied(fixture, put_text("next", ""));
     fixture_flush(fixture);
+    assert_in_range(compare(fixture, subject), 28, 110);
+
     delete_index_rows(fixture, 60); /* entire pages */
     assert_in_range(compare(fixture, subject), 200, 600);
     delete_index_rows(fixture, 1);
