@@ -58,7 +58,7 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name)
     (void)snprintf(name->text, sizeof(name->text),
                    FOLDER "/%016" PRIx64 "/%016" PRIx64 "%s-%016" PRIx64 "-%016" PRIx64 ".%s",
                    name->lineage, name->cluster_id, position, name->point.version, name->key_tag,
-                   name->page == SR_SUBJECT_HEAD ? "srk" : "srp");
+                   name->page == SR_SUBJECT_HEAD ? "srk" : "srs");
 }
 
 /* Parses the number after the next character. */

@@ -6,7 +6,7 @@
  * it with an older one.
  *
  *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-VERSION-KEYTAG.srk    a head; hexadecimal
- *   subjects/LINEAGE/CLUSTER-page-NUMBER-VERSION-HASH.srp      a page
+ *   subjects/LINEAGE/CLUSTER-page-NUMBER-VERSION-HASH.srs      a page
  *
  * A head has three sections:
  *

@@ -155,7 +155,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     early = deployment.wait_backed_up()
     [first] = deployment.target.glob("subjects/*/*.srk")
     old_keys = first.read_bytes()
-    old_pages = {path: path.read_bytes() for path in deployment.target.glob("subjects/*/*.srp")}
+    old_pages = {path: path.read_bytes() for path in deployment.target.glob("subjects/*/*.srs")}
     unfinished = deployment.target / ".incoming-keys-0"  # left by a killed upload
     unfinished.write_bytes(old_keys)
     output = Runbook(cluster, "erasure", node, SUBJECT=SUBJECT.decode(), REASON="article 17").run()

@@ -37,7 +37,7 @@ def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):
     cluster, node = deployment.cluster, start_alone(deployment)
 
     def pages():
-        return sorted(deployment.target.glob("subjects/*/*.srp"))
+        return sorted(deployment.target.glob("subjects/*/*.srs"))
 
     def files():
         return {(path, path.stat().st_mtime_ns) for path in [*pages(), *node.data_dir.glob("state/subjects.*")]}

@@ -107,7 +107,7 @@ class Investigator:
             end = 4 + u32(plain) + HEAD_BYTES
             self.take_part(plain[end - HEAD_BYTES:end])
             self.page_keys.update(plain[at:at + 32] for at in range(end, len(plain), 32))
-        elif name.endswith(".srp"):
+        elif name.endswith(".srs"):
             self.pages.add(file)
         for page, key in itertools.product(set(self.pages), self.page_keys):
             with contextlib.suppress(InvalidTag):
