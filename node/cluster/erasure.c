@@ -30,6 +30,8 @@
 /* How long due erasures, and a sweep, may delay the controller's other work in each round. */
 #define EXPIRY_MS 500
 #define SWEEP_MS  100
+/* Due erasures that are proposed together. */
+#define EXPIRY_BATCH 32
 /* Sweeps run while the subject table has this fraction of its capacity, unless configured
  * otherwise. */
 #define SWEEP_DIVISOR 8
@@ -41,6 +43,17 @@ static enum sr_api_error propose(const struct sr_controller_loop_options *node,
 {
     return sr_proposer_propose(node->proposer, SR_COMMAND(ERASURE, erasure, sr_unconst(change)),
                                node->config->name, CHANGE_TIMEOUT_MS);
+}
+
+static enum sr_api_error propose_all(const struct sr_controller_loop_options *node,
+                                     Strongroom__ErasureChange *changes, size_t count)
+{
+    SR_AUTO_PTR(sr_free) Strongroom__Command *commands = sr_calloc(count + 1, sizeof(*commands));
+    for (size_t i = 0; i < count; i++) {
+        commands[i] = SR_COMMAND(ERASURE, erasure, &changes[i]);
+    }
+    return sr_proposer_propose_all(node->proposer, commands, count, node->config->name,
+                                   CHANGE_TIMEOUT_MS);
 }
 
 /* Takes over the erasure state of the cluster from which this one was created. */
@@ -123,7 +136,7 @@ static bool has_all_targets(const struct sr_config_backup *backup,
 static void complete(const struct sr_controller_loop_options *node,
                      const Strongroom__ErasureState *state)
 {
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    Strongroom__ErasureChange changes[SR_ERASURES_LISTED_MAX + 1];
     Strongroom__ErasureEntry unlisted = STRONGROOM__ERASURE_ENTRY__INIT;
     struct sr_key_holders holders;
     sr_erasure_holders(node->store, state, &holders);
@@ -131,39 +144,50 @@ static void complete(const struct sr_controller_loop_options *node,
         return;
     }
     unlisted.number = holders.completed;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE;
-    for (uint64_t i = 0, done = state->completed; done < holders.completed; i++) {
-        bool is_listed = i < state->n_pending && state->pending[i]->number <= holders.completed;
-        change.complete = is_listed ? state->pending[i] : &unlisted;
-        if (propose(node, &change) != SR_API_NONE) {
-            return;
-        }
-        done = change.complete->number;
-        sr_log(SR_LOG_INFO, "erasure", "erasure completed", "erasure=%" PRIu64, done);
+    size_t count = 0;
+    for (uint64_t done = state->completed; done < holders.completed; count++) {
+        bool is_listed =
+            count < state->n_pending && state->pending[count]->number <= holders.completed;
+        changes[count] =
+            SR_ERASURE_CHANGE(COMPLETE, complete, is_listed ? state->pending[count] : &unlisted);
+        done = changes[count].complete->number;
+    }
+    if (count > 0 && propose_all(node, changes, count) == SR_API_NONE) {
+        sr_log(SR_LOG_INFO, "erasure", "erasure completed", "erasure=%" PRIu64, holders.completed);
     }
 }
 
-/* Destroys the key in @row if its grace period has expired. False: that failed. */
-static bool expire_row(const struct sr_controller_loop_options *node,
-                       const Strongroom__ErasureState *state, uint32_t row)
+/* Destroys a batch of the due keys in the rows from @row, which it advances, to before @end. */
+static enum sr_api_error expire_rows(const struct sr_controller_loop_options *node,
+                                     const Strongroom__ErasureState *state, uint32_t *row,
+                                     uint32_t end)
 {
     static char reason[] = "the grace period has expired";
-    const struct sr_hidden_subject *hidden =
-        sr_subjects_row_hidden(sr_store_subjects(node->store), row);
-    bool ok = true;
-    if (hidden != NULL && sr_grace_period_left_ms(state, hidden) == 0) {
-        Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
-        Strongroom__ErasureChange change = SR_ERASURE_CHANGE(DESTROY, destroy, &destroy);
-        uint8_t random[SR_KEY_BYTES];
-        SR_AUTO_WIPE(random);
-        sr_random_bytes(random, sizeof(random));
-        destroy.subject = sr_binary_from(hidden->prefix);
-        destroy.reason = reason;
-        destroy.random = (ProtobufCBinaryData){sizeof(random), random};
-        ok = propose(node, &change) == SR_API_NONE;
+    const struct sr_hidden_subject *due[EXPIRY_BATCH];
+    Strongroom__ErasureErase requests[EXPIRY_BATCH];
+    Strongroom__ErasureChange changes[EXPIRY_BATCH];
+    uint8_t random[EXPIRY_BATCH][SR_KEY_BYTES];
+    SR_AUTO_WIPE(random);
+    sr_random_bytes(random, sizeof(random));
+    size_t count = 0;
+    while (*row < end && count < EXPIRY_BATCH) {
+        due[count] = sr_subjects_row_hidden(sr_store_subjects(node->store), (*row)++);
+        if (due[count] == NULL || sr_grace_period_left_ms(state, due[count]) > 0) {
+            sr_hidden_subject_unref(due[count]);
+            continue;
+        }
+        strongroom__erasure_erase__init(&requests[count]);
+        requests[count].subject = sr_binary_from(due[count]->prefix);
+        requests[count].reason = reason;
+        requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
+        changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
+        count++;
     }
-    sr_hidden_subject_unref(hidden);
-    return ok;
+    enum sr_api_error error = count > 0 ? propose_all(node, changes, count) : SR_API_NONE;
+    for (size_t i = 0; i < count; i++) {
+        sr_hidden_subject_unref(due[i]);
+    }
+    return error;
 }
 
 /* Destroys the first due key, and the other due ones in its page, which is then rewritten only
@@ -177,8 +201,12 @@ static bool expire_page(const struct sr_controller_loop_options *node, uint64_t 
         return false;
     }
     uint32_t row = sr_subject_info_of(sr_store_subjects(node->store), first->prefix).row;
-    for (uint32_t i = 0; i < SR_SUBJECT_PAGE_ROWS; i++) {
-        if (!expire_row(node, state, row - row % SR_SUBJECT_PAGE_ROWS + i) ||
+    if (row == SR_NO_ROW) {
+        return false;
+    }
+    row -= row % SR_SUBJECT_PAGE_ROWS;
+    for (uint32_t end = row + SR_SUBJECT_PAGE_ROWS; row < end;) {
+        if (expire_rows(node, state, &row, end) != SR_API_NONE ||
             sr_clock_monotonic_ms() >= until_ms) {
             return false;
         }

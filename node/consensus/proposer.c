@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes one command at a time: the caller holds the mutex and waits on the mailbox for the
- * result. Results of earlier commands that timed out are dropped.
+ * Proposes for one caller at a time, which holds the mutex and waits on the mailbox for the
+ * results. Results of earlier commands that timed out are dropped.
  */
 #include "node/consensus/proposer.h"
 
@@ -79,27 +79,33 @@ static struct sr_proposal *make_proposal(const struct sr_proposer *proposer,
     return NULL;
 }
 
-/* Takes the result of the current command, if it has arrived, and drops earlier results. */
-static bool take_result(struct sr_proposer *proposer, enum sr_api_error *ret_error)
+/* The commands of the current caller. */
+struct awaited {
+    uint64_t first; /* sequence */
+    size_t count;   /* without a result */
+    enum sr_api_error error;
+};
+
+/* Takes the results that have arrived, and drops those of earlier callers. True: all have. */
+static bool take_results(struct sr_proposer *proposer, struct awaited *awaited)
 {
     struct sr_msg *list = sr_mailbox_take(&proposer->mailbox);
-    bool found = false;
     for (struct sr_msg *msg = list; msg != NULL; msg = msg->next) {
         const struct sr_result *result = sr_container(msg, struct sr_result, msg);
-        if (result->sequence == proposer->sequence) {
-            *ret_error = result->error;
-            found = true;
+        if (result->sequence >= awaited->first && awaited->count > 0) {
+            awaited->error = awaited->error != SR_API_NONE ? awaited->error : result->error;
+            awaited->count--;
         }
     }
     free_results(list);
-    return found;
+    return awaited->count == 0;
 }
 
-static enum sr_api_error await_result(struct sr_proposer *proposer, unsigned timeout_ms)
+static enum sr_api_error await_results(struct sr_proposer *proposer, struct awaited *awaited,
+                                       unsigned timeout_ms)
 {
     uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
-    enum sr_api_error error = SR_API_TIMED_OUT;
-    while (!take_result(proposer, &error)) {
+    while (!take_results(proposer, awaited)) {
         uint64_t now_ms = sr_clock_monotonic_ms();
         if (atomic_load(&proposer->consensus) == NULL) {
             return SR_API_STOPPED;
@@ -109,29 +115,47 @@ static enum sr_api_error await_result(struct sr_proposer *proposer, unsigned tim
         }
         sr_mailbox_wait(&proposer->mailbox, (int64_t)(deadline_ms - now_ms));
     }
+    return awaited->error;
+}
+
+static enum sr_api_error submit(struct sr_proposer *proposer, Strongroom__Command command,
+                                const char *actor)
+{
+    struct sr_consensus *consensus = atomic_load(&proposer->consensus);
+    if (consensus == NULL) {
+        return SR_API_STOPPED;
+    }
+    proposer->sequence++;
+    struct sr_proposal *proposal = make_proposal(proposer, &command, actor);
+    if (proposal == NULL) {
+        return SR_API_REQUEST_TOO_LARGE;
+    }
+    if (!sr_consensus_propose(consensus, proposal)) {
+        sr_proposal_free(proposal);
+        return SR_API_TOO_MANY_REQUESTS;
+    }
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_proposer_propose_all(struct sr_proposer *proposer,
+                                          const Strongroom__Command *commands, size_t count,
+                                          const char *actor, unsigned timeout_ms)
+{
+    pthread_mutex_lock(&proposer->mutex);
+    struct awaited awaited = {.first = proposer->sequence + 1};
+    for (size_t i = 0; i < count && awaited.error == SR_API_NONE; i++) {
+        awaited.error = submit(proposer, commands[i], actor);
+        awaited.count += awaited.error == SR_API_NONE;
+    }
+    enum sr_api_error error = await_results(proposer, &awaited, timeout_ms);
+    pthread_mutex_unlock(&proposer->mutex);
     return error;
 }
 
 enum sr_api_error sr_proposer_propose(struct sr_proposer *proposer, Strongroom__Command command,
                                       const char *actor, unsigned timeout_ms)
 {
-    enum sr_api_error error = SR_API_STOPPED;
-    pthread_mutex_lock(&proposer->mutex);
-    struct sr_consensus *consensus = atomic_load(&proposer->consensus);
-    if (consensus != NULL) {
-        proposer->sequence++;
-        struct sr_proposal *proposal = make_proposal(proposer, &command, actor);
-        if (proposal == NULL) {
-            error = SR_API_REQUEST_TOO_LARGE;
-        } else if (sr_consensus_propose(consensus, proposal)) {
-            error = await_result(proposer, timeout_ms);
-        } else {
-            sr_proposal_free(proposal);
-            error = SR_API_TOO_MANY_REQUESTS;
-        }
-    }
-    pthread_mutex_unlock(&proposer->mutex);
-    return error;
+    return sr_proposer_propose_all(proposer, &command, 1, actor, timeout_ms);
 }
 
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,

@@ -29,6 +29,10 @@ void sr_proposer_stop(struct sr_proposer *proposer);
  * serialized. Returns STOPPED before sr_proposer_start. Any thread except an event loop. */
 enum sr_api_error sr_proposer_propose(struct sr_proposer *proposer, Strongroom__Command command,
                                       const char *actor, unsigned timeout_ms);
+/* The same for @count @commands, in order, which can share a commit. Returns the first error. */
+enum sr_api_error sr_proposer_propose_all(struct sr_proposer *proposer,
+                                          const Strongroom__Command *commands, size_t count,
+                                          const char *actor, unsigned timeout_ms);
 /* Records an audit event with an @operation such as "node.unseal" and a @detail that contains no
  * secrets. Also returns NONE while auditing is off. */
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,

@@ -84,11 +84,6 @@ static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *t
     return &table->blocks[number / BLOCK_ROWS][number % BLOCK_ROWS];
 }
 
-static inline uint32_t sr_subjects_part_of(uint32_t number)
-{
-    return 1 + number / SR_SUBJECT_PAGE_ROWS;
-}
-
 static inline struct sr_subject_undo *sr_subjects_undo(const struct sr_subjects *table,
                                                        uint64_t version)
 {

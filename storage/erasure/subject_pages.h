@@ -38,6 +38,11 @@ static inline uint32_t sr_subjects_pages(struct sr_subjects_point point)
 /* A part is the head, which has the number 0, or a page from 1 to sr_subjects_pages. */
 #define SR_SUBJECT_HEAD 0u
 
+static inline uint32_t sr_subjects_part_of(uint32_t row)
+{
+    return 1 + row / SR_SUBJECT_PAGE_ROWS;
+}
+
 /* Gets the version of @part as of @point. That of the head is local to this table. */
 int sr_subjects_part_version(struct sr_subjects *table, struct sr_subjects_point point,
                              uint32_t part, uint64_t *ret, struct sr_err *err);

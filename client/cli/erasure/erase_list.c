@@ -2,6 +2,9 @@
  *
  * Sends one request for each subject, so that each is authorized and audited on its own. The
  * requests of a batch run concurrently and share commits. Those that fail are repeated one by one.
+ *
+ * All subjects are queried first. That checks the permissions before any change, and gives the
+ * order in which each page of keys is replaced only once.
  */
 #include "client/cli/erasure/erase_list.h"
 
@@ -19,10 +22,20 @@
 #define BATCH_SUBJECTS 32
 
 struct item {
-    struct erase_list *list;
-    Strongroom__V1__EraseRequest request;
+    struct pass *pass;
+    char *subject;
+    uint32_t page;
     bool is_running;
     bool is_done;
+};
+
+/* Calls one method for all subjects. */
+struct pass {
+    struct erase_list *list;
+    struct command_context *ctx;
+    const char *method;
+    char *reason; /* NULL: the method is Query */
+    const ProtobufCMessageDescriptor *response;
 };
 
 static int compare_subjects(const void *a, const void *b)
@@ -60,23 +73,12 @@ void erase_list_close(struct erase_list *list)
     sr_free(list->subjects);
 }
 
-/* Counts the outcome of @item: a @response, or else the text of an @error. */
-static void count(struct item *item, const Strongroom__V1__EraseResponse *response,
-                  const char *error)
+static void count(struct erase_list *list, const Strongroom__V1__EraseResponse *response)
 {
-    struct erase_list *list = item->list;
-    if (response == NULL) {
-        item->is_done =
-            error != NULL && strstr(error, sr_api_error_text(SR_API_SUBJECT_NOT_HIDDEN) +
-                                               strlen("strongroom: ")) != NULL;
-        list->skipped += item->is_done;
-        return;
-    }
     const Strongroom__ErasureEntry *entry = response->erasure;
     uint64_t records = entry != NULL              ? entry->records
                        : response->hidden != NULL ? response->hidden->records
                                                   : 0;
-    item->is_done = true;
     list->changed++;
     list->hidden += entry == NULL;
     list->empty += records == 0;
@@ -87,73 +89,118 @@ static void count(struct item *item, const Strongroom__V1__EraseResponse *respon
     }
 }
 
+/* Takes the outcome of @item: a @response, or else the text of an @error. */
+static void finish(struct item *item, const void *response, const char *error)
+{
+    const char *not_hidden = sr_api_error_text(SR_API_SUBJECT_NOT_HIDDEN) + strlen("strongroom: ");
+    item->is_done = response != NULL || (error != NULL && strstr(error, not_hidden) != NULL);
+    if (response == NULL) {
+        item->pass->list->skipped += item->is_done;
+    } else if (item->pass->reason == NULL) {
+        item->page = ((const Strongroom__V1__ErasureQueryResponse *)response)->page;
+    } else {
+        count(item->pass->list, response);
+    }
+}
+
+/* Without a reason, this has the encoding of an ErasureQueryRequest. */
+static Strongroom__V1__EraseRequest request_of(const struct item *item)
+{
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = sr_binary_from(sr_bytes_of(item->subject));
+    request.reason = item->pass->reason;
+    return request;
+}
+
 static void on_response(void *arg, const struct strongroom_result *result)
 {
     struct item *item = arg;
-    Strongroom__V1__EraseResponse *response =
-        result->code != STRONGROOM_OK
-            ? NULL
-            : strongroom__v1__erase_response__unpack(NULL, result->packed.size,
-                                                     (const uint8_t *)result->packed.data);
+    const void *response = NULL;
+    if (result->code == STRONGROOM_OK) {
+        response =
+            sr_message_unpack(item->pass->response, &item->pass->ctx->remote.arena,
+                              (const uint8_t *)result->packed.data, result->packed.size, NULL);
+    }
     item->is_running = false;
-    count(item, response, result->message);
-    sr_message_free(response);
+    finish(item, response, result->message);
 }
 
-static void send_together(struct command_context *ctx, const char *method, struct item *items,
-                          size_t size)
+static void send_together(struct pass *pass, struct item *items, size_t size)
 {
-    struct strongroom *client = command_client(ctx);
+    struct strongroom *client = command_client(pass->ctx);
     for (size_t i = 0; i < size; i++) {
+        items[i] = (struct item){pass, items[i].subject, .is_running = true};
         struct strongroom_options options = {.done = on_response, .arg = &items[i]};
+        Strongroom__V1__EraseRequest request = request_of(&items[i]);
         SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
-        sr_message_append(&packed, &items[i].request.base);
-        items[i].is_running = true;
-        if (strongroom_call(client, method, text_of(&packed), &options, command_result(ctx)) !=
-            STRONGROOM_OK) {
+        sr_message_append(&packed, &request.base);
+        if (strongroom_call(client, pass->method, text_of(&packed), &options,
+                            command_result(pass->ctx)) != STRONGROOM_OK) {
             items[i].is_running = false;
         }
     }
     strongroom_dispatch(client);
     for (size_t i = 0; i < size; i++) {
         while (items[i].is_running) {
-            command_poll(ctx, -1, -1);
+            command_poll(pass->ctx, -1, -1);
         }
     }
 }
 
-static bool send_alone(struct command_context *ctx, const char *method, struct item *item)
+static bool send_alone(const struct pass *pass, struct item *item)
 {
-    sr_arena_reset(&ctx->remote.arena);
-    const void *response =
-        sr_remote_call(&ctx->remote, method, REMOTE_IDEMPOTENT, &item->request.base,
-                       &strongroom__v1__erase_response__descriptor, NULL, &ctx->err);
-    count(item, response, ctx->err.text);
+    struct command_context *ctx = pass->ctx;
+    Strongroom__V1__EraseRequest request = request_of(item);
+    finish(item,
+           sr_remote_call(&ctx->remote, pass->method, REMOTE_IDEMPOTENT, &request.base,
+                          pass->response, NULL, &ctx->err),
+           ctx->err.text);
     return item->is_done;
+}
+
+static int send_all(struct pass *pass, struct item *items)
+{
+    const struct erase_list *list = pass->list;
+    for (size_t i = 0; i < list->count; i++) {
+        if (i % BATCH_SUBJECTS == 0) {
+            size_t left = list->count - i;
+            progress_show("%s %zu of %zu subjects", pass->reason == NULL ? "checked" : "changed", i,
+                          list->count);
+            sr_arena_reset(&pass->ctx->remote.arena);
+            send_together(pass, &items[i], left < BATCH_SUBJECTS ? left : BATCH_SUBJECTS);
+        }
+        if (!items[i].is_done && !send_alone(pass, &items[i])) {
+            output_warning("stopped at %s, after %zu of %zu subjects. Fix the cause, and run the "
+                           "command again",
+                           items[i].subject, list->changed + list->skipped, list->count);
+            return sr_remote_fail(&pass->ctx->remote, &pass->ctx->err);
+        }
+    }
+    return EXIT_DONE;
+}
+
+static int compare_items(const void *one, const void *other)
+{
+    const struct item *a = one;
+    const struct item *b = other;
+    return a->page != b->page ? (a->page > b->page) - (a->page < b->page)
+                              : strcmp(a->subject, b->subject);
 }
 
 int erase_list_send(struct erase_list *list, struct command_context *ctx, const char *method,
                     char *reason)
 {
-    for (size_t first = 0; first < list->count; first += BATCH_SUBJECTS) {
-        struct item items[BATCH_SUBJECTS];
-        size_t size = list->count - first < BATCH_SUBJECTS ? list->count - first : BATCH_SUBJECTS;
-        for (size_t i = 0; i < size; i++) {
-            items[i] = (struct item){.list = list, .request = STRONGROOM__V1__ERASE_REQUEST__INIT};
-            items[i].request.subject = sr_binary_from(sr_bytes_of(list->subjects[first + i]));
-            items[i].request.reason = reason;
-        }
-        progress_show("%zu of %zu subjects", first, list->count);
-        send_together(ctx, method, items, size);
-        for (size_t i = 0; i < size; i++) {
-            if (!items[i].is_done && !send_alone(ctx, method, &items[i])) {
-                output_warning("stopped at %s, after %zu of %zu subjects. Fix the cause, and run "
-                               "the command again",
-                               list->subjects[first + i], list->changed + list->skipped,
-                               list->count);
-                return sr_remote_fail(&ctx->remote, &ctx->err);
-            }
-        }
+    struct pass query = {list, ctx, "/strongroom.v1.Erasure/Query", NULL,
+                         &strongroom__v1__erasure_query_response__descriptor};
+    struct pass change = {list, ctx, method, reason, &strongroom__v1__erase_response__descriptor};
+    SR_AUTO_PTR(sr_free) struct item *items = sr_calloc(list->count, sizeof(*items));
+    for (size_t i = 0; i < list->count; i++) {
+        items[i].subject = list->subjects[i];
     }
-    return EXIT_DONE;
+    int code = send_all(&query, items);
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    qsort(items, list->count, sizeof(*items), compare_items);
+    return send_all(&change, items);
 }

@@ -19,6 +19,7 @@
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/encryption/aead.h"
+#include "storage/erasure/subject_pages.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/erasure/erasure.h"
@@ -245,7 +246,9 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
                   const struct sr_hidden_subject *hidden, struct sr_bytes name,
                   Strongroom__V1__ErasureQueryResponse *ret)
 {
-    uint32_t epoch = sr_subject_info_of(sr_store_subjects(store), name).erased;
+    struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
+    uint32_t epoch = info.erased;
+    ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
     /* The erasure may be newer than @state, or be one of those that it does not list. */
     bool is_pending =
         epoch > state->key_epoch || (state->unlisted_epoch != 0 && epoch >= state->unlisted_epoch);
