@@ -5,7 +5,6 @@
  */
 #include "storage/mvcc/erasure/subject_file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,6 +17,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/secret.h"
 #include "proto/file_names.h"
@@ -275,26 +275,24 @@ static bool is_other(const char *name, const uint64_t *kept, size_t count)
     return *end != 0 || bsearch(&number, kept, count, sizeof(*kept), compare_numbers) == NULL;
 }
 
-/* Shreds each subject key file in @dir except @files. An incomplete listing is an error, because
- * success confirms an erasure. */
-static int shred_others(DIR *dir, const struct sr_subject_files *files, struct sr_err *err)
+/* Shreds each subject key file in the directory @path except @files. */
+static int shred_others(const char *path, const struct sr_subject_files *files, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) uint64_t *kept = sr_calloc(count_of(files), sizeof(*kept));
     for (uint32_t part = 0; part < count_of(files); part++) {
         kept[part] = files->list[part].number;
     }
     qsort(kept, count_of(files), sizeof(*kept), compare_numbers);
-    for (;;) {
-        errno = 0;
-        const struct dirent *entry = readdir(dir);
-        if (entry == NULL) {
-            return errno == 0 ? SR_OK
-                              : sr_err_errno(err, SR_IO, errno, "list the subject key files");
-        }
-        if (is_other(entry->d_name, kept, count_of(files))) {
-            SR_TRY(shred(dirfd(dir), entry->d_name, err));
+    SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
+    if (!sr_dir_read(&dir, AT_FDCWD, path)) {
+        return sr_err_errno(err, SR_IO, errno, "list %s", path);
+    }
+    for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
+        if (is_other(name, kept, count_of(files))) {
+            SR_TRY(shred(dir.fd, name, err));
         }
     }
+    return sr_file_sync_dir(path, err);
 }
 
 int sr_subject_files_cleanup(struct sr_store *store, struct sr_err *err)
@@ -309,14 +307,7 @@ int sr_subject_files_cleanup(struct sr_store *store, struct sr_err *err)
         return sr_lmdb_failed(code, "sync", err);
     }
     SR_TRY(sr_store_verify_file(store, err)); /* never destroy the keys of another database */
-    DIR *dir = opendir(store->dir);
-    if (dir == NULL) {
-        return sr_err_errno(err, SR_IO, errno, "list %s", store->dir);
-    }
-    int status = shred_others(dir, files, err);
-    closedir(dir);
-    SR_TRY(status);
-    SR_TRY(sr_file_sync_dir(store->dir, err));
+    SR_TRY(shred_others(store->dir, files, err));
     files->are_others_removed = true;
     sr_subjects_destroy(store->subjects, files->point);
     return SR_OK;

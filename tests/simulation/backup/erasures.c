@@ -65,7 +65,7 @@ void erasures_check_object(struct world *world, const char *name, struct sr_byte
         read_head(&world->backup, name, content);
         /* The policy starts the first epoch, and each erasure another. */
         if (parsed.point.epoch <= world->backup.counts.erasures) {
-            world_violate(world, "an erased key may be derived from %s", name);
+            world_violate(world, "the erased key may be derived from %s", name);
         }
         return;
     }
