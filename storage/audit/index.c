@@ -122,6 +122,33 @@ static void post_field(struct sr_audit_indexer *indexer, unsigned field, struct 
     }
 }
 
+/* Follows post_field. */
+static size_t count_postings(unsigned field, struct sr_bytes value)
+{
+    size_t ends[PATHS_MAX];
+    size_t count =
+        field == SR_AUDIT_USER || field == SR_AUDIT_ACTOR || field == SR_AUDIT_ON_BEHALF_OF;
+    struct sr_reader reader = sr_reader_of(value.data, value.size);
+    struct sr_audit_key key;
+    while (field == SR_AUDIT_KEYS && sr_audit_keys_next(&reader, &key)) {
+        count += split(key.begin, '/', ends, PATHS_MAX) + (key.end.size > 0);
+    }
+    return field == SR_AUDIT_OPERATION ? split(value, '.', ends, PATHS_MAX) : count;
+}
+
+size_t sr_audit_posting_bytes(const struct sr_audit_builder *builder, size_t offset)
+{
+    size_t count = 0;
+    for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
+        if (builder->fields[i].at > offset) {
+            count +=
+                count_postings(i, (struct sr_bytes){builder->bytes.data + builder->fields[i].at,
+                                                    builder->fields[i].size});
+        }
+    }
+    return count * POSTING_BYTES;
+}
+
 static void add_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_indexer *indexer = arg;

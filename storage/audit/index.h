@@ -46,6 +46,10 @@ bool sr_audit_indexer_has_space(const struct sr_audit_indexer *indexer);
 void sr_audit_indexer_finish(struct sr_audit_indexer *indexer);
 void sr_audit_indexer_close(struct sr_audit_indexer *indexer); /* wipes */
 
+/* Returns an upper bound on the bytes of postings for the fields that @builder has encoded since it
+ * had @offset bytes. It computes no hash. */
+size_t sr_audit_posting_bytes(const struct sr_audit_builder *builder, size_t offset);
+
 /* Returns the chunk @number of @postings, which is empty after the last one. */
 struct sr_bytes sr_audit_chunk(struct sr_bytes postings, size_t number);
 

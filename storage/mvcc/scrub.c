@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/siphash.h"
-#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/audit/audit_index.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/lmdb/pages_live.h"
@@ -144,6 +144,15 @@ static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *er
     return SR_OK;
 }
 
+static int visit_index_row(void *arg, struct sr_bytes key, struct sr_bytes value,
+                           struct sr_err *err)
+{
+    struct batch *batch = arg;
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
+    SR_TRY(visit_any(batch, key, value, err));
+    return sr_audit_index_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
+}
+
 static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
@@ -193,7 +202,7 @@ static const struct table {
     {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},
-    {"audit_index", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+    {"audit_index", {.compare = sr_page_compare_bytes, .entry = visit_index_row}},
     {"audit", {.compare = sr_page_compare_bytes, .entry = visit_block}},
 };
 #define TABLES (sizeof(tables) / sizeof(tables[0]))

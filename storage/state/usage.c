@@ -42,7 +42,8 @@ static void measure(const struct sr_store *store, const Strongroom__Command *com
 {
     const struct sr_memtable *active = store->active;
     const struct sr_audit_builder *builder = &store->apply_context->audit.builder;
-    size_t audit_bytes = active->audit_bytes + (builder->count > 0 ? builder->bytes.size : 0);
+    size_t audit_bytes = active->audit_bytes + store->apply_context->audit.index_bytes +
+                         (builder->count > 0 ? builder->bytes.size : 0);
     bool is_lease = command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE;
     ret[SR_RESOURCE_DATABASE] =
         (int64_t)(active->version_bytes + active->dedup_bytes + active->leases_bytes + audit_bytes);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Writes index pages, and searches the audit log with them. A block is omitted only if an
- * authenticated page excludes it, so a missing page makes a search slower, but not incomplete.
+ * authenticated page excludes it, so a missing or corrupt row makes a search slower, but not
+ * incomplete. The scrub reports a corrupt one.
  */
 #include "storage/mvcc/audit/audit_index.h"
 
@@ -120,6 +121,19 @@ static void search_close(struct search *search)
     sr_buf_wipe(&search->chunk);
 }
 
+int sr_audit_index_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes key,
+                           struct sr_bytes value, struct sr_buf *plain, struct sr_err *err)
+{
+    size_t size = value.size - SR_ENCRYPTED_OVERHEAD_BYTES;
+    sr_buf_clear(plain);
+    if (size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX ||
+        sr_value_decrypt(decryptor, txn, SR_DOMAIN_AUDIT, key, value, sr_buf_extend(plain, size),
+                         err) != SR_OK) {
+        return sr_err_set(err, SR_CORRUPT, "a row of the audit index is not authentic");
+    }
+    return SR_OK;
+}
+
 static int read_row(struct search *search, uint64_t last, size_t part, struct sr_buf *plain,
                     struct sr_err *err)
 {
@@ -128,17 +142,13 @@ static int read_row(struct search *search, uint64_t last, size_t part, struct sr
     MDB_val key = key_of(last, part, bytes);
     MDB_val value = {0};
     int code = mdb_get(cursor->txn, cursor->decryptor->lmdb->audit_index, &key, &value);
-    size_t size = value.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     search->rows++;
-    sr_buf_clear(plain);
-    if (code != 0 || size > SR_AUDIT_BLOCK_BYTES_MAX ||
-        sr_value_decrypt(cursor->decryptor, cursor->txn, SR_DOMAIN_AUDIT,
-                         (struct sr_bytes){bytes, KEY_BYTES},
-                         (struct sr_bytes){value.mv_data, value.mv_size},
-                         sr_buf_extend(plain, size), err) != SR_OK) {
-        return sr_audit_corrupt(err, last, "edited or deleted: a row of the audit index");
+    if (code != 0) {
+        return sr_lmdb_failed(code, "read the audit index", err);
     }
-    return SR_OK;
+    return sr_audit_index_decrypt(cursor->decryptor, cursor->txn,
+                                  (struct sr_bytes){bytes, KEY_BYTES},
+                                  (struct sr_bytes){value.mv_data, value.mv_size}, plain, err);
 }
 
 static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_err *err)
@@ -177,7 +187,7 @@ static int emit_all(struct search *search, uint64_t last, struct sr_err *err)
     return SR_OK;
 }
 
-static int emit_selected(struct search *search, struct sr_err *err)
+static int select_blocks(struct search *search, uint64_t last, struct sr_err *err)
 {
     struct sr_audit_page *page = &search->page;
     bool with_times = false;
@@ -185,8 +195,15 @@ static int emit_selected(struct search *search, struct sr_err *err)
         with_times |= (search->filters.list[i]->since_ms | search->filters.list[i]->until_ms) != 0;
     }
     search->chunk_number = SIZE_MAX;
+    SR_TRY(read_row(search, last, 0, &search->header, err));
+    SR_TRY(sr_audit_page_open(page, sr_buf_bytes(&search->header), err));
     SR_TRY(sr_audit_page_select_coverage(page, with_times, err));
-    SR_TRY(sr_audit_page_select(page, search->filters, err));
+    return sr_audit_page_select(page, search->filters, err);
+}
+
+static int emit_selected(struct search *search, struct sr_err *err)
+{
+    const struct sr_audit_page *page = &search->page;
     while (search->out->size < SEARCH_BYTES) {
         uint64_t next = sr_audit_page_next(page, search->done);
         if (next == UINT64_MAX) {
@@ -208,10 +225,9 @@ static int search_next_page(struct search *search, struct sr_err *err)
     if (last <= search->done || last > search->until) {
         return emit_all(search, UINT64_MAX, err);
     }
-    SR_TRY(read_row(search, last, 0, &search->header, err));
-    SR_TRY(sr_audit_page_open(page, sr_buf_bytes(&search->header), err));
     /* A page that is partly pruned may have lost the blocks that show its times. */
-    return page->first > search->done + 1 || page->first <= search->cursor.span.base.number
+    return select_blocks(search, last, &(struct sr_err){0}) != SR_OK ||
+                   page->first > search->done + 1 || page->first <= search->cursor.span.base.number
                ? emit_all(search, last, err)
                : emit_selected(search, err);
 }

@@ -15,6 +15,10 @@
 int sr_audit_index_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
                          struct sr_err *err);
 
+/* Authenticates a row, and replaces @plain with its content. SR_CORRUPT. */
+int sr_audit_index_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes key,
+                           struct sr_bytes value, struct sr_buf *plain, struct sr_err *err);
+
 /* Like sr_audit_read, but ends with the block of entry @until at the latest (0: the head), and
  * omits blocks that cannot match @filters, if there are any. It keeps the first and the last block,
  * those of sr_audit_page_select_coverage, and the one before each of these or a match. The work of

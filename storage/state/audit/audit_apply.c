@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "proto/message.h"
+#include "storage/audit/index.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
@@ -54,7 +55,11 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
     entry->revision = (uint64_t)store->apply.revision;
     for (;;) {
         *keys = sr_audit_keys_take(&rest, SR_AUDIT_FIELD_BYTES_MAX);
-        if (sr_audit_builder_add(&store->apply_context->audit.builder, entry)) {
+        struct sr_audit_context *audit = &store->apply_context->audit;
+        size_t offset = audit->builder.count > 0 ? audit->builder.bytes.size : 0;
+        bool is_full = sr_audit_builder_add(&audit->builder, entry);
+        audit->index_bytes += sr_audit_posting_bytes(&audit->builder, offset);
+        if (is_full) {
             status = sr_audit_end_block(store, err);
         }
         if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {

@@ -21,6 +21,7 @@ struct sr_audit_context {
     bool skip_entry;       /* the command gets no entry: it has one already, or changes nothing */
     struct sr_audit_description description; /* of the command; executing it may add to this */
     struct sr_audit_builder builder;
+    size_t index_bytes;  /* at most this much indexes the entries so far; for shares */
     uint64_t salt_epoch; /* of the audit state from which @salt_key was copied */
     uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES];
 };

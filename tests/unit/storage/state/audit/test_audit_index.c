@@ -3,6 +3,8 @@
  * Tests that the audit index excludes blocks, but never one that a full scan finds.
  */
 #include "storage/audit/segment_index.h"
+#include "storage/mvcc/scrub.h"
+#include "storage/mvcc/shares/shares.h"
 #include "tests/audit_search.h"
 #include "tests/unit/storage/audit_commands.h"
 #include "tests/wrap.h"
@@ -185,11 +187,53 @@ static void a_search_equals_a_scan_after_restarts_and_tampering(void **state)
 
     delete_index_rows(fixture, 60); /* entire pages */
     assert_in_range(compare(fixture, subject), 200, 600);
-    delete_index_rows(fixture, 1);
+    delete_index_rows(fixture, 1); /* a header */
+    assert_in_range(compare(fixture, subject), 200, 600);
+}
+
+static void a_corrupt_row_fails_the_scrub_but_no_search(void **state)
+{
+    struct fixture *fixture = *state;
     struct sr_err err = {0};
-    assert_int_equal(
-        audit_search(fixture->store, true, &(struct audit_result){.filter = &subject}, &err),
-        SR_CORRUPT);
+    applied(fixture, audit_on());
+    for (unsigned i = 0; i < 50; i++) {
+        applied(fixture, put_text("a", ""));
+    }
+    fixture_flush(fixture);
+    fixture_ok(sr_scrub_all(fixture->store, &err), &err);
+
+    MDB_txn *txn = NULL;
+    MDB_cursor *rows = NULL;
+    MDB_val key;
+    MDB_val value;
+    assert_int_equal(mdb_txn_begin(fixture->store->lmdb.env, NULL, 0, &txn), 0);
+    assert_int_equal(mdb_cursor_open(txn, fixture->store->lmdb.audit_index, &rows), 0);
+    assert_int_equal(mdb_cursor_get(rows, &key, &value, MDB_LAST), 0);
+    uint8_t *edited = memcpy(commands_alloc(value.mv_size), value.mv_data, value.mv_size);
+    edited[value.mv_size / 2] ^= 1;
+    value.mv_data = edited;
+    assert_int_equal(mdb_cursor_put(rows, &key, &value, MDB_CURRENT), 0);
+    assert_int_equal(mdb_txn_commit(txn), 0);
+    fixture_reopen(fixture);
+
+    (void)compare(fixture,
+                  (Strongroom__V1__AuditFilter){.record = sr_binary_from(sr_bytes_of("a"))});
+    assert_int_equal(sr_scrub_all(fixture->store, &err), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "audit index"));
+}
+
+static void a_share_pays_for_the_index(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct sr_share *share = sr_shares_get(fixture->store->shares, "");
+    int64_t charged[2];
+    applied(fixture, audit_on());
+    for (size_t i = 0; i < 2; i++) {
+        int64_t before = share->quotas[SR_RESOURCE_AUDIT].used;
+        applied(fixture, put_text(i == 0 ? "aaaaaaaaa" : "a////////", ""));
+        charged[i] = share->quotas[SR_RESOURCE_AUDIT].used - before;
+    }
+    assert_int_equal(charged[1] - charged[0], 5 * 6); /* five more postings */
 }
 
 int main(void)
@@ -198,6 +242,8 @@ int main(void)
         cmocka_unit_test(every_range_is_found_by_the_keys_that_it_includes),
         cmocka_unit_test(a_segment_index_spans_pages_and_is_authenticated),
         commands_test(a_search_equals_a_scan_after_restarts_and_tampering),
+        commands_test(a_corrupt_row_fails_the_scrub_but_no_search),
+        commands_test(a_share_pays_for_the_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
