@@ -232,6 +232,9 @@ enum sr_grpc_code {
       "strongroom: a cluster holds at most 128 dictionaries, of 1.5 MiB in total")                 \
     X(DICTIONARY_MISSING, FAILED_PRECONDITION,                                                     \
       "strongroom: storage.dictionaries: no such name and version; add the dictionary first")      \
+    X(DICTIONARY_NOT_FOUND, NOT_FOUND, "strongroom: no dictionary has this name and version")      \
+    X(DICTIONARY_PERMANENT, FAILED_PRECONDITION,                                                   \
+      "strongroom: a policy has named this dictionary, so stored values may need it")              \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

@@ -180,6 +180,7 @@ static const struct sr_gateway_method methods[] = {
     OWN("policy/confirm", "Policy/Confirm", pending_action, policy_change),
     OWN("policy/cancel", "Policy/Cancel", pending_action, policy_change),
     OWN("policy/add-dictionary", "Policy/AddDictionary", add_dictionary, policy_change),
+    OWN("policy/remove-dictionary", "Policy/RemoveDictionary", remove_dictionary, policy_change),
     OWN("cluster/member-status", "Cluster/MemberStatus", member_status, member_status),
     OWN("cluster/member-add", "Cluster/MemberAdd", member_add, member_add),
     OWN("cluster/member-remove", "Cluster/MemberRemove", member_remove, member_remove),

@@ -98,7 +98,7 @@ static const struct sr_config_key backup_keys[] = {
 static const struct sr_config_key dictionary_keys[] = {
     TEXT("keys", keys, .check = key_pattern, REQUIRED, UNLESS_REMOVED),
     TEXT("name", name, .check = sr_schema_check_name, REQUIRED, UNLESS_REMOVED),
-    NUMBER("version", version, 1, SR_DICTIONARIES_MAX, 0, REQUIRED, UNLESS_REMOVED),
+    NUMBER("version", version, 1, INT32_MAX, 0, REQUIRED, UNLESS_REMOVED),
     {0}};
 #undef OWNER
 

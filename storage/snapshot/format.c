@@ -20,7 +20,7 @@
 
 /* The system records at their limits, with upper estimates of what each element takes. */
 #define SYSTEM_RECORDS_BYTES_MAX                                                                   \
-    (SR_USERS_BYTES_MAX + SR_DICTIONARIES_BYTES_MAX + (size_t)SR_DICTIONARIES_MAX * 96 +           \
+    (SR_USERS_BYTES_MAX + SR_DICTIONARIES_BYTES_MAX + (size_t)SR_DICTIONARIES_MAX * 144 +          \
      (size_t)(SR_SESSIONS_MAX + SR_FAILED_LOGINS_MAX) * (SR_USER_NAME_BYTES_MAX + 80) +            \
      (size_t)SR_AUDIT_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) + 2 * SR_POLICY_BYTES_MAX +      \
      (size_t)SR_PENDING_ACTIONS_MAX * 1024 + (size_t)SR_REVOKED_MAX * 8 +                          \

@@ -44,7 +44,7 @@ struct sr_incremental_header {
     bool has_audit;
     bool has_users;
     bool has_policy;
-    bool has_dictionaries;          /* one was added at info.since or later */
+    bool has_dictionaries;          /* they changed at info.since or later */
     struct sr_audit_span audit_log; /* the entire log */
     struct sr_bytes audit_record;   /* not owned */
     struct sr_bytes users_record;   /* as of info.index; not owned */

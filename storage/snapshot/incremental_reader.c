@@ -284,7 +284,7 @@ static void fill_header(struct sr_incremental_reader *reader)
         .policy_record = {reader->policy_record.data, reader->policy_record.size},
         .info = reader->info};
 
-    /* The published dictionaries include the flushed ones. Earlier backups have the older ones. */
+    /* The published state can decompress all flushed values. Earlier backups have an older one. */
     SR_AUTO_PTR(sr_system_record_unref)
     struct sr_system_record *record =
         sr_system_record_published(reader->store, SR_SYSTEM_DICTIONARIES);

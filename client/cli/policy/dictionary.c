@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom dictionary`: train, add, and list. See docs/operations/compression.md.
+ * Implements `strongroom dictionary`: train, add, remove, and list. See
+ * docs/operations/compression.md.
  */
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "client/cli/policy/policy.h"
 #include "client/cli/util/input.h"
 #include "client/cli/util/newfile.h"
+#include "client/cli/util/text.h"
 #include "proto/message.h"
+#include "storage/encryption/curves.h"
 #include "storage/mvcc/compression.h"
 
 #define SAMPLES_MIN       100
@@ -64,14 +68,18 @@ static int write_dictionary(const struct command_context *ctx, struct sr_err *er
     SR_TRY(sr_dictionary_train(samples.data, (const void *)sizes.data, count,
                                (size_t)option_number(ctx, "--max-bytes", DEFAULT_BYTES), &content,
                                err));
+    uint8_t digest[SR_SHA256_BYTES];
+    char hex[2 * SR_SHA256_BYTES + 1];
+    SR_TRY(sr_sha256(sr_buf_bytes(&content), digest, err));
+    (void)sr_hex(digest, sizeof(digest), hex);
     SR_TRY(sr_newfile_write(ctx->file, 0600, content.data, content.size, err));
     uint32_t id = sr_dictionary_id(sr_buf_bytes(&content));
     output_result(
-        json_pack("{sI sI sI}", "id", (json_int_t)id, "bytes", (json_int_t)content.size, "samples",
-                  (json_int_t)count),
-        "wrote %s: ID %" PRIu32 ", %zu bytes, from %u samples\n"
+        json_pack("{sI sI sI ss}", "id", (json_int_t)id, "bytes", (json_int_t)content.size,
+                  "samples", (json_int_t)count, "sha256", hex),
+        "wrote %s: ID %" PRIu32 ", %zu bytes, from %u samples\nSHA-256: %s\n"
         "It contains parts of the samples. Do not add it if they describe real persons.\n",
-        ctx->file, id, content.size, count);
+        ctx->file, id, content.size, count, hex);
     return SR_OK;
 }
 
@@ -101,11 +109,34 @@ static int add(struct command_context *ctx)
     return EXIT_DONE;
 }
 
+static int remove_dictionary(struct command_context *ctx)
+{
+    int64_t version = 0;
+    if (!text_to_number(ctx->args[1], 1, INT32_MAX, &version)) {
+        return output_failure(ctx->command, EXIT_USAGE, "see `strongroom dictionary list`",
+                              "VERSION must be a positive number");
+    }
+    Strongroom__V1__RemoveDictionaryRequest request =
+        STRONGROOM__V1__REMOVE_DICTIONARY_REQUEST__INIT;
+    request.name = ctx->args[0];
+    request.version = (uint32_t)version;
+    (void)command_call(ctx, POLICY_SERVICE "RemoveDictionary", REMOTE_CHANGE, &request.base,
+                       &strongroom__v1__policy_change_response__descriptor);
+    output_result(
+        json_pack("{ss sI}", "name", request.name, "version", (json_int_t)request.version),
+        "removed: %s, version %" PRIu32 "\n", request.name, request.version);
+    return EXIT_DONE;
+}
+
 /* Adds a row to @table, or prints an object. Sets @is_found for the rules that name @dictionary. */
 static void print_dictionary(struct output_table *table,
                              const Strongroom__V1__Dictionary *dictionary,
                              const struct sr_policy *policy, bool *is_found)
 {
+    char hex[2 * SR_SHA256_BYTES + 1] = "";
+    if (dictionary->sha256.len == SR_SHA256_BYTES) {
+        (void)sr_hex(dictionary->sha256.data, SR_SHA256_BYTES, hex);
+    }
     bool is_used = false;
     for (unsigned i = 0; i < policy->storage.dictionaries_count; i++) {
         const struct sr_dictionary_rule *rule = &policy->storage.dictionaries[i];
@@ -114,9 +145,10 @@ static void print_dictionary(struct output_table *table,
         }
     }
     if (output_is_json()) {
-        output_object(json_pack("{ss sI sI sI sb}", "name", dictionary->name, "version",
+        output_object(json_pack("{ss sI sI sI sb sb ss}", "name", dictionary->name, "version",
                                 (json_int_t)dictionary->version, "id", (json_int_t)dictionary->id,
-                                "bytes", (json_int_t)dictionary->size, "in_policy", is_used));
+                                "bytes", (json_int_t)dictionary->size, "in_policy", is_used,
+                                "permanent", dictionary->permanent, "sha256", hex));
         return;
     }
     output_table_row(table);
@@ -125,11 +157,14 @@ static void print_dictionary(struct output_table *table,
     output_table_set(table, 2, "%" PRIu32, dictionary->id);
     output_table_set(table, 3, "%" PRIu32, dictionary->size);
     output_table_set(table, 4, "%s", is_used ? "yes" : "no");
+    output_table_set(table, 5, "%s", dictionary->permanent ? "yes" : "no");
+    output_table_set(table, 6, "%s", hex);
 }
 
 static int list(struct command_context *ctx)
 {
-    static const char *const titles[] = {"NAME", "VERSION", "ID", "BYTES", "IN POLICY"};
+    static const char *const titles[] = {"NAME",      "VERSION",   "ID",     "BYTES",
+                                         "IN POLICY", "PERMANENT", "SHA-256"};
     SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
     const Strongroom__V1__PolicyGetResponse *response =
         policy_fetch(command_remote(ctx), false, &ctx->err);
@@ -168,11 +203,15 @@ const struct command dictionary_commands[] = {
                     OPTION("--lines", "each line of a sample file is one value, as in NDJSON"),
                     OPTION("--max-bytes N", "the size of the dictionary (default: 65536)",
                            .min = 1024, .max = SR_DICTIONARY_BYTES_MAX))),
-    COMMAND(
-        "dictionary add", "NAME FILE", add, "store a dictionary in the cluster, permanently",
-        "Stores FILE as the next version of NAME. It is used once storage.dictionaries in the "
-        "policy names it, and can never be removed. Adding the same file again changes nothing.",
-        REMOTE_OPTIONS),
+    COMMAND("dictionary add", "NAME FILE", add, "store a dictionary in the cluster",
+            "Stores FILE as the next version of NAME. It is used once storage.dictionaries in the "
+            "policy names it, and is then permanent. Adding the same file again changes nothing.",
+            REMOTE_OPTIONS),
+    COMMAND("dictionary remove", "NAME VERSION", remove_dictionary,
+            "remove a dictionary that was never used",
+            "Removes a dictionary that no policy in effect has ever named. Earlier backups keep it "
+            "until they expire.",
+            REMOTE_OPTIONS),
     COMMAND("dictionary list", "", list, "list the dictionaries",
             "Lists the cluster's dictionaries, and warns if the policy names one that is missing.",
             REMOTE_OPTIONS),

@@ -110,6 +110,14 @@ static void handle_add_dictionary(struct sr_api *api, struct sr_call *call,
     }
 }
 
+static void handle_remove_dictionary(struct sr_api *api, struct sr_call *call,
+                                     ProtobufCMessage *message)
+{
+    propose(api, call,
+            SR_POLICY_CHANGE(REMOVE_DICTIONARY, remove_dictionary,
+                             (Strongroom__V1__RemoveDictionaryRequest *)message));
+}
+
 static const struct api_method methods[] = {
     {"/strongroom.v1.Policy/Get", &strongroom__v1__policy_get_request__descriptor, handle_get,
      .flags = ADMIN_ONLY | READS_AUDIT, .flags_for = flags_for_get},
@@ -121,6 +129,9 @@ static const struct api_method methods[] = {
      handle_cancel, .flags = ADMIN_ONLY, .audit_name = "pending.cancel"},
     {"/strongroom.v1.Policy/AddDictionary", &strongroom__v1__add_dictionary_request__descriptor,
      handle_add_dictionary, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Policy/RemoveDictionary",
+     &strongroom__v1__remove_dictionary_request__descriptor, handle_remove_dictionary,
+     .flags = ADMIN_ONLY},
     {0},
 };
 

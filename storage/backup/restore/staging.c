@@ -18,6 +18,7 @@
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
+#include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
 
 /* Entries of a transaction. The index buffer holds as many headers while it fills, and as many
@@ -284,7 +285,8 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     if (staged->users.size > 0) {
         ret->system_records[SR_SYSTEM_USERS].packed = sr_buf_bytes(&staged->users);
     }
-    if (staged->dictionaries.size > ret->system_records[SR_SYSTEM_DICTIONARIES].packed.size) {
+    if (sr_dictionary_state_is_newer(sr_buf_bytes(&staged->dictionaries),
+                                     ret->system_records[SR_SYSTEM_DICTIONARIES].packed)) {
         ret->system_records[SR_SYSTEM_DICTIONARIES].packed = sr_buf_bytes(&staged->dictionaries);
     }
     struct sr_bytes *policy = &ret->system_records[SR_SYSTEM_POLICY].packed;

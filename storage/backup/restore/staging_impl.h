@@ -41,7 +41,7 @@ struct sr_staged {
     struct sr_buf audit_state;         /* empty: that of the full backup */
     struct sr_buf users;               /* likewise */
     struct sr_buf policy;              /* likewise */
-    struct sr_buf dictionaries;        /* the longest state in any incremental backup */
+    struct sr_buf dictionaries;        /* the newest state in any incremental backup */
     struct sr_buf next_users;          /* at the end of the current archive */
     struct sr_buf next_policy;         /* likewise */
     uint64_t erased, keyless;          /* as in struct sr_staged_result */

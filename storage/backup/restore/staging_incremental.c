@@ -11,6 +11,7 @@
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/snapshot/leases.h"
+#include "storage/state/policy/dictionaries.h"
 
 #define LOST_TTL 60
 
@@ -206,8 +207,9 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         sr_buf_append(&staged->next_users, header.users_record.data, header.users_record.size);
         sr_buf_clear(&staged->next_policy);
         sr_buf_append(&staged->next_policy, header.policy_record.data, header.policy_record.size);
-        /* This state only grows. A restore that stops within the archive needs it too. */
-        if (header.dictionaries.size > staged->dictionaries.size) {
+        /* A restore that stops within the archive needs this state too. */
+        if (sr_dictionary_state_is_newer(header.dictionaries,
+                                         sr_buf_bytes(&staged->dictionaries))) {
             sr_buf_clear(&staged->dictionaries);
             sr_buf_append(&staged->dictionaries, header.dictionaries.data,
                           header.dictionaries.size);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "proto/command.h"
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
@@ -429,19 +430,39 @@ static void apply_revocations(struct step *step, const Strongroom__V1__Revocatio
     step->store->apply_context->audit.skip_entry = count == old_count;
 }
 
+static void report_dictionary(struct step *step, const char *operation, const char *name,
+                              const struct sr_dictionary_outcome *outcome)
+{
+    char hex[2 * SR_SHA256_BYTES + 1];
+    step->error = outcome->error;
+    step->is_changed = outcome->is_changed;
+    struct sr_audit_description *description = name_entry(step, operation);
+    sr_audit_detail_text(description, "name", name);
+    sr_audit_detail(description, "version", "%" PRIu32, outcome->version);
+    if (outcome->id != 0) {
+        sr_audit_detail(description, "id", "%" PRIu32, outcome->id);
+        sr_audit_detail_text(description, "sha256", sr_hex(outcome->sha256, SR_SHA256_BYTES, hex));
+    }
+}
+
 /* This does not wait, because only the policy puts a dictionary to use. */
 static int add_dictionary(struct step *step, const Strongroom__V1__AddDictionaryRequest *request)
 {
     struct sr_dictionary_outcome outcome;
     SR_TRY(sr_dictionary_add(step->store, request, &outcome, step->err));
-    step->error = outcome.error;
+    report_dictionary(step, "policy.add_dictionary", request->name, &outcome);
     step->dictionary_version = outcome.version;
-    step->is_changed = outcome.is_new;
-    struct sr_audit_description *description = name_entry(step, "policy.add_dictionary");
-    sr_audit_detail_text(description, "name", request->name);
-    sr_audit_detail(description, "version", "%" PRIu32, outcome.version);
-    sr_audit_detail(description, "id", "%" PRIu32,
-                    sr_dictionary_id(sr_bytes_from(request->content)));
+    /* An initial or restored policy may name it already. */
+    return outcome.is_changed ? sr_dictionaries_retain(step->store, step->current, step->err)
+                              : SR_OK;
+}
+
+static int remove_dictionary(struct step *step,
+                             const Strongroom__V1__RemoveDictionaryRequest *request)
+{
+    struct sr_dictionary_outcome outcome;
+    SR_TRY(sr_dictionary_remove(step->store, request, &outcome, step->err));
+    report_dictionary(step, "policy.remove_dictionary", request->name, &outcome);
     return SR_OK;
 }
 
@@ -506,6 +527,8 @@ static int dispatch(struct step *step)
         return apply_elapse(step, change->elapse);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY) {
         return add_dictionary(step, change->add_dictionary);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REMOVE_DICTIONARY) {
+        return remove_dictionary(step, change->remove_dictionary);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE) {
         apply_revocations(step, change->revoke);
     } else { /* the two cases share one member of the union */

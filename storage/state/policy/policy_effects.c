@@ -142,6 +142,7 @@ int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command 
         SR_TRY(set_audit(store, *command, from, to, err));
     }
     SR_TRY(add_patterns(change, *command, to, err));
+    SR_TRY(sr_dictionaries_retain(store, to, err));
     SR_TRY(set_login_rules(store, *command, to, err));
     if (!to->audit.enabled) {
         SR_TRY(set_audit(store, *command, from, to, err));

@@ -19,7 +19,8 @@ def record(kind, number):
 def train(cluster, kind):
     samples, path = cluster.dir / f"{kind}.samples", cluster.dir / f"{kind}.dict"
     samples.write_bytes(b"\n".join(record(kind, i) for i in range(100)))
-    subprocess.run([STRONGROOM, "dictionary", "train", "--lines", samples, "--file", path], check=True)
+    output = subprocess.check_output([STRONGROOM, "dictionary", "train", "--lines", samples, "--file", path], text=True)
+    assert hashlib.sha256(path.read_bytes()).hexdigest() in output
     return path
 
 
@@ -35,9 +36,13 @@ def test_dictionaries_are_replicated_backed_up_and_restored(deployment, tmp_path
     expected = {b"person/1/%d" % i: record("full", i) for i in range(100)}
     puts = [messages.RequestOp(request_put=messages.PutRequest(key=key, value=value)) for key, value in expected.items()]
     send(cluster.followers()[0], messages.TxnRequest(success=puts))
+    mistake = train(cluster, "mistake")
+    mistake.write_bytes(mistake.read_bytes() + bytes(65536))  # later states are shorter than this one
+    cluster.strongroom("dictionary", "add", "mistake", mistake)
     cluster.strongroom("backup", "create")
     assert max(path.stat().st_size for path in deployment.target.rglob("*.sra")) < 100 * 2000 / 4
 
+    cluster.strongroom("dictionary", "remove", "mistake", "1")
     use(cluster, "incremental")
     expected[b"person/2/a"] = record("incremental", 1)
     revision = put(cluster.nodes[0], b"person/2/a", expected[b"person/2/a"])
@@ -68,7 +73,7 @@ def test_dictionaries_are_replicated_backed_up_and_restored(deployment, tmp_path
     assert records(joined) == expected
 
 
-def test_mistakes_are_rejected_and_additions_are_audited(one_node, tmp_path):
+def test_mistakes_are_rejected_and_changes_are_audited(one_node, tmp_path):
     def error_of(*words):
         done = one_node.strongroom(*words, check=False)
         assert done.returncode != 0
@@ -89,4 +94,10 @@ def test_mistakes_are_rejected_and_additions_are_audited(one_node, tmp_path):
         assert cli_json(one_node, "dictionary", "add", "fhir", path) == [{"name": "fhir", "version": 1, "changed": changed}]
     listed, = cli_json(one_node, "dictionary", "list")
     assert listed["bytes"] == path.stat().st_size
-    assert str(listed["id"]) in str(search(one_node, "--operation", "policy.add_dictionary")[-1])
+    assert listed["sha256"] == hashlib.sha256(path.read_bytes()).hexdigest()
+    assert listed["sha256"] in one_node.strongroom("dictionary", "list").stdout
+    one_node.strongroom("dictionary", "remove", "fhir", "1")
+    assert cli_json(one_node, "dictionary", "list") == []
+    for operation in "policy.add_dictionary", "policy.remove_dictionary":
+        entry = str(search(one_node, "--operation", operation)[-1])
+        assert str(listed["id"]) in entry and listed["sha256"] in entry

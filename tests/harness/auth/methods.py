@@ -119,6 +119,7 @@ METHODS = [
     ("strongroom.v1.Policy/Confirm", field(1, 99), ROOT),
     ("strongroom.v1.Policy/Cancel", field(1, 99), ROOT),
     ("strongroom.v1.Policy/AddDictionary", b"", ROOT),
+    ("strongroom.v1.Policy/RemoveDictionary", b"", ROOT),
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied

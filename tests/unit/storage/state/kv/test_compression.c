@@ -344,6 +344,56 @@ static void test_dictionaries_are_validated_and_limited(void **state)
     fixture_reopen(*state);
 }
 
+static Strongroom__Command *remove_dictionary(uint32_t version)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_REMOVE_DICTIONARY);
+    Strongroom__V1__RemoveDictionaryRequest *request = commands_alloc(sizeof(*request));
+    strongroom__v1__remove_dictionary_request__init(request);
+    request->name = sr_unconst("fhir");
+    request->version = version;
+    command->policy->remove_dictionary = request;
+    return command;
+}
+
+static void test_a_dictionary_that_a_policy_has_named_is_permanent(void **state)
+{
+    applied(*state, policy_init(NO_GRACE RULE(1)));
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    applied(*state, add_dictionary("fhir", 2, 1024));
+    applied(*state, policy_apply("ada", NO_GRACE RULE(2)));
+    applied(*state, policy_apply("ada", NO_GRACE));
+    apply_fails(*state, remove_dictionary(1), SR_API_DICTIONARY_PERMANENT);
+    apply_fails(*state, remove_dictionary(2), SR_API_DICTIONARY_PERMANENT);
+    apply_fails(*state, remove_dictionary(3), SR_API_DICTIONARY_NOT_FOUND);
+}
+
+static void test_a_removal_frees_the_space_but_not_the_version(void **state)
+{
+    applied(*state, policy_init(NO_GRACE));
+    for (uint32_t version = 1; version <= SR_DICTIONARIES_MAX; version++) {
+        applied(*state, add_dictionary("fhir", 1, 1024));
+        applied(*state, remove_dictionary(version));
+    }
+    fixture_flush(*state);
+    fixture_reopen(*state);
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    applied(*state, policy_apply("ada", NO_GRACE RULE(129)));
+    assert_true(put_record(*state, "p"));
+}
+
+static void test_a_pending_policy_gets_no_substitute(void **state)
+{
+    applied(*state, policy_init("cluster.administrators[0]=ada cluster.administrators[1]=bob"));
+    applied(*state, add_dictionary("fhir", 1, 1024));
+    applied(*state,
+            policy_apply("ada",
+                         "cluster.administrators[0]=ada cluster.administrators[1]=bob " RULE(1)));
+    applied(*state, remove_dictionary(1));
+    applied(*state, add_dictionary("fhir", 1, 2048));
+    apply_fails(*state, policy_decide("bob", 1, true), SR_API_DICTIONARY_MISSING);
+}
+
 static void test_only_one_incremental_backup_has_a_new_dictionary(void **state)
 {
     struct fixture *fixture = *state;
@@ -385,6 +435,9 @@ int main(void)
         subjects_test(test_only_removing_a_dictionary_from_the_policy_does_not_wait),
         subjects_test(test_a_dictionary_follows_an_incompressible_value),
         subjects_test(test_dictionaries_are_validated_and_limited),
+        subjects_test(test_a_dictionary_that_a_policy_has_named_is_permanent),
+        subjects_test(test_a_removal_frees_the_space_but_not_the_version),
+        subjects_test(test_a_pending_policy_gets_no_substitute),
         subjects_test(test_only_one_incremental_backup_has_a_new_dictionary),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
