@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/audit.pb-c.h"
 #include "proto/message.h"
 #include "proto/policy.pb-c.h"
 #include "storage/audit/block.h"
@@ -176,6 +177,12 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         add_number(description, "limit", (uint64_t)range->limit);
         add_number(description, "keys_only", range->keys_only != 0);
         add_number(description, "count_only", range->count_only != 0);
+    }
+    if (request->descriptor == &strongroom__v1__audit_read_request__descriptor) {
+        /* The entry also covers the calls that continue this one, with any end and any filters. */
+        add_number(description, "after",
+                   ((const Strongroom__V1__AuditReadRequest *)request)->after);
+        return;
     }
     if (sr_audit_keys_of(&description->keys, request)) {
         return;

@@ -43,7 +43,9 @@ static int add_page(struct sr_reader *blocks, struct sr_buf *pages, struct sr_bu
     struct sr_reader again = *blocks;
     struct sr_audit_block block;
     while (sr_reader_left(blocks) > 0 && sr_audit_indexer_has_space(&indexer)) {
-        sr_check(sr_audit_block_read(blocks, &block));
+        if (!sr_audit_block_read(blocks, &block)) {
+            return sr_err_set(err, SR_CORRUPT, "the segment has a malformed block");
+        }
         SR_TRY(sr_audit_indexer_add(&indexer, &block, err));
     }
     sr_audit_indexer_finish(&indexer);

@@ -117,7 +117,8 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
 static int advance(const struct sr_audit_check *check, struct sr_audit_copy *copy,
                    const struct sr_audit_block *block, struct sr_err *err)
 {
-    if (!(copy->has_gaps || copy->is_filtered) || block->first <= copy->at.number + 1) {
+    copy->is_linked = !(copy->has_gaps || copy->is_filtered) || block->first <= copy->at.number + 1;
+    if (copy->is_linked) {
         return sr_audit_link_advance(&copy->at, block, err);
     }
     while (copy->anchor < check->anchor_count &&
@@ -143,9 +144,8 @@ static int step(const struct sr_audit_check *check, struct sr_audit_copy *copy, 
     SR_TRY(check_checkpoint(copy, err));
     SR_TRY(check_anchors(check, copy, err));
     SR_TRY(sr_audit_block_each(&block, find_prune_entry, copy, err));
-    if (copy == check->copies[0] && check->each != NULL) {
-        SR_TRY(check->each(check->arg, &block, err));
-    }
+    copy->block = block;
+    copy->is_pending = check->each != NULL;
     return copy->at.number == copy->checkpoint.head.number ? check_ends(check, copy, err) : SR_OK;
 }
 
@@ -162,9 +162,43 @@ static struct sr_audit_copy *slowest_copy(const struct sr_audit_check *check)
     return found;
 }
 
+/* Finds the oldest pending block that every copy has reached or skipped. Of two with the same hash,
+ * only a linked one is known to have the true content. */
+static struct sr_audit_copy *next_pending(const struct sr_audit_check *check)
+{
+    const struct sr_audit_copy *slowest = slowest_copy(check);
+    struct sr_audit_copy *found = NULL;
+    for (size_t i = 0; i < check->copy_count; i++) {
+        struct sr_audit_copy *copy = check->copies[i];
+        if (copy->is_pending && (slowest == NULL || copy->at.number <= slowest->at.number) &&
+            (found == NULL || copy->at.number < found->at.number ||
+             (copy->at.number == found->at.number && copy->is_linked))) {
+            found = copy;
+        }
+    }
+    return found;
+}
+
+/* Passes on the pending blocks after entry @last, and advances it. */
+static int deliver(const struct sr_audit_check *check, uint64_t *last, struct sr_err *err)
+{
+    struct sr_audit_copy *copy = NULL;
+    while ((copy = next_pending(check)) != NULL) {
+        copy->is_pending = false;
+        if (copy->block.first > *last) {
+            SR_TRY(check->each(check->arg, &copy->block, err));
+        } else if (copy->at.number != *last) {
+            return sr_audit_corrupt(err, *last, "forked: the copies have different blocks");
+        }
+        *last = copy->at.number;
+    }
+    return SR_OK;
+}
+
 int sr_audit_verify(const struct sr_audit_check *check, struct sr_err *err)
 {
     struct sr_audit_copy *copy = NULL;
+    uint64_t delivered = 0;
     if (check->anchor_count > 0) {
         qsort(check->anchors, check->anchor_count, sizeof(*check->anchors), by_number);
     }
@@ -172,10 +206,10 @@ int sr_audit_verify(const struct sr_audit_check *check, struct sr_err *err)
         copy = check->copies[i];
         copy->at = copy->checkpoint.prune_record.base;
         copy->link = 0;
-        copy->is_partial = false;
+        copy->is_partial = copy->is_pending = false;
     }
     while ((copy = slowest_copy(check)) != NULL) {
-        if (step(check, copy, err) != SR_OK) {
+        if (step(check, copy, err) != SR_OK || deliver(check, &delivered, err) != SR_OK) {
             return sr_err_prefix(err, "%s", copy->name);
         }
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Verifies copies of the audit log from nodes or exports against their checkpoints, each other, and
- * anchors (links that were stored externally). Holds one block in memory at a time.
+ * anchors (links that were stored externally). Holds one block of each copy in memory.
  */
 #ifndef SR_STORAGE_AUDIT_VERIFY_H
 #define SR_STORAGE_AUDIT_VERIFY_H
@@ -22,6 +22,9 @@ struct sr_audit_copy {
     size_t anchor;           /* index of the next anchor */
     uint64_t confirmed;      /* the last entry that an anchor has confirmed */
     uint64_t prune_entry;    /* entry that names the prune record; 0: none */
+    struct sr_audit_block block; /* the last one read */
+    bool is_pending;             /* @block waits for the other copies to reach it */
+    bool is_linked;              /* @block was verified against the one before it */
 };
 
 struct sr_audit_anchor {
@@ -34,7 +37,8 @@ struct sr_audit_check {
     size_t copy_count;
     struct sr_audit_anchor *anchors; /* sorted in place */
     size_t anchor_count;
-    /* Optional. Receives each block of the first copy before the rest is verified. */
+    /* Optional. Receives each block that any copy has, once and in order, before the rest is
+     * verified. */
     int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err);
     void *arg;
 };

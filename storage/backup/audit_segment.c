@@ -16,6 +16,11 @@
 /* Once excerpts take this much memory, the remaining segments are read in full. */
 #define EXCERPTS_BYTES_MAX ((size_t)1 << 30)
 
+struct index_hashes {
+    uint8_t own[SR_AUDIT_HASH_BYTES];
+    uint8_t previous[SR_AUDIT_HASH_BYTES];
+};
+
 void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_TARGET_NAME_MAX])
 {
     (void)snprintf(out, SR_TARGET_NAME_MAX,
@@ -124,6 +129,7 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
                            const struct sr_audit_link *until, struct sr_err *err)
 {
     drop_excerpts(reader);
+    sr_buf_clear(&reader->index_hashes);
     sr_buf_clear(&reader->queue);
     for (size_t i = 0; after < until->number && i < reader->target_count; i++) {
         SR_TRY(sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed,
@@ -170,11 +176,18 @@ int sr_audit_segments_filter(struct sr_audit_segment_reader *reader, uint64_t af
         char name[SR_TARGET_NAME_MAX];
         struct sr_bytes found = {0};
         struct sr_buf excerpt = {0};
+        struct index_hashes hashes;
+        memcpy(hashes.own, hash, sizeof(hash));
         sr_audit_segment_index_name(&list[i], name);
         SR_TRY(download(reader, name, err));
         SR_TRY_PREFIX(
             sr_audit_segment_index_search(sr_buf_bytes(&reader->plain), hash, filters, &found, err),
             err, "%s", name);
+        if (filters.count == 0) {
+            memcpy(hashes.previous, hash, sizeof(hash));
+            sr_buf_append(&reader->index_hashes, &hashes, sizeof(hashes));
+            continue;
+        }
         sr_buf_append(&excerpt, found.data, found.size);
         sr_buf_append(&reader->excerpts, &excerpt, sizeof(excerpt));
         bytes += excerpt.capacity;
@@ -194,6 +207,15 @@ int sr_audit_segment_download(struct sr_audit_segment_reader *reader,
                : status;
 }
 
+static bool has_index(struct sr_bytes blocks, struct index_hashes hashes)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf index = {0};
+    struct sr_err why = {0};
+    uint8_t *hash = hashes.previous;
+    return sr_audit_segment_index_build(blocks, hash, &index, &why) == SR_OK &&
+           memcmp(hash, hashes.own, sizeof(hashes.own)) == 0;
+}
+
 /* Takes the oldest segment from the queue. */
 static int load_next(struct sr_audit_segment_reader *reader, struct sr_err *err)
 {
@@ -203,7 +225,14 @@ static int load_next(struct sr_audit_segment_reader *reader, struct sr_err *err)
     size_t at = reader->queue.size / sizeof(*list);
     reader->is_excerpt = at < reader->excerpts.size / sizeof(*excerpts) && excerpts[at].size > 0;
     if (!reader->is_excerpt) {
-        return sr_audit_segment_download(reader, &list[at], err);
+        const struct index_hashes *hashes = (void *)reader->index_hashes.data;
+        SR_TRY(sr_audit_segment_download(reader, &list[at], err));
+        if (at < reader->index_hashes.size / sizeof(*hashes) &&
+            !has_index(sr_buf_bytes(&reader->plain), hashes[at])) {
+            reader->false_indexes++;
+            reader->false_index = list[at];
+        }
+        return SR_OK;
     }
     sr_buf_wipe(&reader->plain);
     reader->plain = SR_TAKE(excerpts[at]);
@@ -235,6 +264,7 @@ int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t afte
 void sr_audit_segments_close(struct sr_audit_segment_reader *reader)
 {
     drop_excerpts(reader);
+    sr_buf_close(&reader->index_hashes);
     sr_buf_close(&reader->queue);
     sr_buf_wipe(&reader->plain);
 }

@@ -57,6 +57,9 @@ struct sr_audit_segment_reader {
     struct sr_buf excerpts; /* struct sr_buf, for the start of @queue; empty: read the segment */
     bool is_excerpt;        /* @plain is only an excerpt */
     bool is_filtered;       /* an index may have excluded blocks before the one last returned */
+    struct sr_buf index_hashes; /* for the start of @queue: indexes to rebuild and compare */
+    uint64_t false_indexes;     /* how many of them differed */
+    struct sr_audit_segment false_index; /* the last such segment */
 };
 
 /* Find the segments with the entries after @after, up to the link @until, and report the gaps
@@ -65,7 +68,8 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
                            const struct sr_audit_link *until, struct sr_err *err);
 /* After sr_audit_segments_find with @after, replaces the segments that cannot match @filters by
  * their excerpts. @index_hash is from the checkpoint. If an index is unusable, this fails, and its
- * segment and the older ones are read in full. */
+ * segment and the older ones are read in full. Without filters, every segment is read, and its
+ * index is rebuilt and compared: the caller must then check `false_indexes`. */
 int sr_audit_segments_filter(struct sr_audit_segment_reader *reader, uint64_t after,
                              struct sr_bytes index_hash, struct sr_audit_filters filters,
                              struct sr_err *err);

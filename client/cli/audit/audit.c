@@ -365,6 +365,15 @@ static int report_unverified(const struct audit *audit)
                               "copy audit/ from another target: see docs/operations/audit.md", "%s",
                               json_string_value(json_array_get(log->lost, i)));
     }
+    if (log->moved.false_indexes > 0) {
+        char name[SR_TARGET_NAME_MAX];
+        sr_audit_segment_index_name(&log->moved.false_index, name);
+        code = output_failure(audit->command, EXIT_FAILED,
+                              "search with --full-scan, and see docs/operations/audit.md",
+                              "false index: %" PRIu64
+                              " indexes differ from their segments; the newest is %s",
+                              log->moved.false_indexes, name);
+    }
     if (audit_log_unchecked(log) != NULL) {
         code = output_failure(audit->command, EXIT_FAILED, "try again, or add --from",
                               "the moved entries are not verified: %s", audit_log_unchecked(log));
@@ -396,6 +405,7 @@ static int audit_verify(struct audit *audit)
         return audit_fail(audit);
     }
     cover_moved(audit, "verify");
+    log->checks_indexes = true;
     if (check_signers(audit) != SR_OK || audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
         return audit_fail(audit);
     }
@@ -404,7 +414,7 @@ static int audit_verify(struct audit *audit)
         json_array_append_new(copies, print_copy(log->copies[i]));
     }
     bool is_intact = json_array_size(log->unreachable) + json_array_size(log->lost) == 0 &&
-                     audit_log_unchecked(log) == NULL;
+                     audit_log_unchecked(log) == NULL && log->moved.false_indexes == 0;
     output_result(json_pack("{sb so sO*}", "intact", is_intact, "copies", copies, "not_verified",
                             log->unreachable),
                   "the %s is intact in %s\n", is_intact ? "audit log" : "hash chain",

@@ -145,9 +145,13 @@ static int next_in_database(struct node_copy *node, uint64_t after, struct sr_au
         }
         node->page = sr_reader_of(response->blocks.data, response->blocks.len);
     }
-    return sr_audit_block_read(&node->page, ret)
-               ? SR_OK
-               : sr_audit_corrupt(err, after + 1, "truncated: the node did not return it");
+    if (!sr_audit_block_read(&node->page, ret)) {
+        return sr_audit_corrupt(err, after + 1, "truncated: the node did not return it");
+    }
+    /* The block after a jump cannot be verified. It only provides the hash for the next one. */
+    return node->copy.is_filtered && ret->first > after + 1
+               ? audit_log_check_excluded(node->log, ret, err)
+               : SR_OK;
 }
 
 /* SR_NOT_FOUND: the remaining moved entries are in a gap, which is skipped. */
@@ -160,6 +164,9 @@ static int next_in_segments(struct node_copy *node, uint64_t after, struct sr_au
     if (node->copy.has_gaps && !node->log->skips_gaps) {
         *err = node->moved->gap;
         return err->status;
+    }
+    if (status == SR_OK && node->moved->is_excerpt) {
+        return audit_log_check_excluded(node->log, ret, err);
     }
     return status == SR_NOT_FOUND && !node->copy.has_gaps
                ? sr_audit_corrupt(err, after + 1, "truncated: its segment ends before it")
@@ -204,9 +211,8 @@ static int find_moved(struct audit_log *log, struct sr_err *err)
     struct sr_audit_filters filters = {log->filter_list, log->filter_count};
     uint64_t after = checkpoint->expiry.base.number;
     struct sr_err why = {0};
-    log->moved.missing = 0;
     SR_TRY(sr_audit_segments_find(&log->moved, after, &log->moved_until, err));
-    if (filters.count > 0 &&
+    if ((filters.count > 0 || log->checks_indexes) &&
         sr_audit_segments_filter(&log->moved, after, sr_bytes_from(checkpoint->message->index_hash),
                                  filters, &why) != SR_OK) {
         output_warning("reading older segments without their indexes: %s", why.text);

@@ -14,6 +14,21 @@
 
 #define AUDIT_COPIES_MAX 32
 
+/* Fields that are NULL or 0 match everything. */
+struct audit_query {
+    const char *user; /* or the name of a certificate */
+    const char *on_behalf_of;
+    const char *purpose;
+    const char *correlation_id; /* or the trace ID of a traceparent */
+    const char *key;
+    bool is_prefix;
+    const char *operation; /* as for audit_operations_match */
+    bool reads, writes;    /* how the key is used; both: either */
+    bool only_denied;
+    uint64_t since_ms;
+    uint64_t until_ms;
+};
+
 /* Initialize with zeros. */
 struct audit_log {
     struct sr_audit_copy *copies[AUDIT_COPIES_MAX]; /* each with its checkpoint */
@@ -33,6 +48,9 @@ struct audit_log {
     Strongroom__V1__AuditFilter filters[SR_AUDIT_FILTERS_MAX]; /* from audit_log_select */
     Strongroom__V1__AuditFilter *filter_list[SR_AUDIT_FILTERS_MAX];
     size_t filter_count;
+    struct audit_query queries[SR_AUDIT_FILTERS_MAX]; /* from which the filters were derived */
+    size_t query_count;
+    bool checks_indexes; /* of the segments; the caller must then check moved.false_indexes */
     /* The nodes' checks of the moved entries. */
     json_t *lost;        /* a text for each node and target at which entries are missing */
     json_t *unchecked;   /* likewise, if the node could not read the target */
@@ -78,27 +96,17 @@ bool audit_operations_include_reads(const char *wanted);
 
 /* ---- audit_search.c ---- */
 
-/* Fields that are NULL or 0 match everything. */
-struct audit_query {
-    const char *user; /* or the name of a certificate */
-    const char *on_behalf_of;
-    const char *purpose;
-    const char *correlation_id; /* or the trace ID of a traceparent */
-    const char *key;
-    bool is_prefix;
-    const char *operation; /* as for audit_operations_match */
-    bool reads, writes;    /* how the key is used; both: either */
-    bool only_denied;
-    uint64_t since_ms;
-    uint64_t until_ms;
-};
-
 /* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
 int audit_query_parse(const struct command_context *ctx, struct audit_query *query);
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry);
 /* Lets the index exclude blocks that match neither @query nor the queries of earlier calls. Add the
  * anchors first. The strings of @query are borrowed. */
 void audit_log_select(struct audit_log *log, const struct audit_query *query);
+/* Extends the selection to any time, and to all entries from @future_ms on. */
+void audit_log_select_any_time(struct audit_log *log, uint64_t future_ms);
+/* SR_CORRUPT: an entry of @block matches a selected query, although the index has excluded it. */
+int audit_log_check_excluded(const struct audit_log *log, const struct sr_audit_block *block,
+                             struct sr_err *err);
 /* Whether watchers from before the period match. The log does not show when a watcher ended. */
 bool audit_query_includes_watchers(const struct audit_query *query);
 

@@ -213,9 +213,45 @@ void audit_log_select(struct audit_log *log, const struct audit_query *query)
         return;
     }
     add_filter(log, query, query->operation, query->since_ms);
+    log->queries[log->query_count++] = *query;
     if (query->since_ms != 0 && audit_query_includes_watchers(query)) {
         add_filter(log, query, "watch", 0);
     }
+}
+
+void audit_log_select_any_time(struct audit_log *log, uint64_t future_ms)
+{
+    for (size_t i = 0; i < log->filter_count; i++) {
+        log->filters[i].since_ms = log->filters[i].until_ms = 0;
+    }
+    add_filter(log, &(struct audit_query){0}, NULL, future_ms);
+}
+
+struct excluded {
+    const struct audit_log *log;
+    uint64_t match; /* an entry; 0: none */
+};
+
+static void find_match(void *arg, const struct sr_audit_entry *entry)
+{
+    struct excluded *excluded = arg;
+    for (size_t i = 0; i < excluded->log->query_count; i++) {
+        if (audit_query_matches(&excluded->log->queries[i], entry)) {
+            excluded->match = entry->number;
+        }
+    }
+}
+
+int audit_log_check_excluded(const struct audit_log *log, const struct sr_audit_block *block,
+                             struct sr_err *err)
+{
+    struct excluded excluded = {.log = log};
+    SR_TRY(sr_audit_block_each(block, find_match, &excluded, err));
+    return excluded.match == 0
+               ? SR_OK
+               : sr_audit_corrupt(
+                     err, excluded.match,
+                     "false index: a block that it excludes has a match; use --full-scan");
 }
 
 /* ---- Printing ---- */

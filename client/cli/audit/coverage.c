@@ -251,15 +251,22 @@ int audit_log_search(struct audit_log *log, const struct audit_query *filter,
 {
     struct search search = {filter, coverage, each, arg, .now_ms = sr_clock_wall_ms()};
     SR_TRY(audit_log_verify(log, search_block, &search, err));
-    if (search.is_disordered && log->copies[0]->is_partial) {
+    const struct sr_audit_copy *newest = log->copies[0];
+    bool is_partial = false;
+    for (size_t i = 0; i < log->count; i++) {
+        is_partial |= log->copies[i]->is_partial;
+        newest = log->copies[i]->at.number > newest->at.number ? log->copies[i] : newest;
+    }
+    if (search.is_disordered && is_partial && log->moved.missing == 0) {
         /* All matches are found, but the index may have excluded entries by their wrong times. */
-        output_warning("a node's clock was wrong: checking the entire log for misdated entries");
+        output_warning("a node's clock was wrong: searching again for misdated entries");
         *coverage = (struct audit_coverage){.query = coverage->query};
         search = (struct search){filter, coverage, .now_ms = search.now_ms};
-        log->filter_count = 0;
+        /* An index page with a future time does not show its `latest_ms`, so it is read in full. */
+        audit_log_select_any_time(log, search.now_ms + SR_AUDIT_DISORDER_MS_MAX);
         SR_TRY(audit_log_verify(log, search_block, &search, err));
     }
-    add_ends(coverage, log->copies[0]);
+    add_ends(coverage, newest);
     return SR_OK;
 }
 

@@ -10,6 +10,8 @@
 #include "base/rfc3339.h"
 #include "client/cli/audit/report.h"
 
+#define READ_ATTEMPTS 5
+
 static const struct {
     const char *title;
     struct audit_query query;
@@ -54,8 +56,21 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
     }
 }
 
+/* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */
 static int read_log(struct report *report)
 {
+    audit_log_close(&report->log);
+    report->log = (struct audit_log){.scans_all = report->log.scans_all};
+    report->coverage = (struct audit_coverage){.query = &report->query};
+    for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
+        json_decref(report->found[i].rows);
+        report->found[i].rows = json_array();
+        report->found[i].count = 0;
+        struct audit_query query = query_of(report, i);
+        if (query.key != NULL || query.operation != NULL) {
+            audit_log_select(&report->log, &query);
+        }
+    }
     SR_TRY(audit_log_add_members(&report->log, report->remote, &report->log_err));
     return audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
                             classify_entry, report, &report->log_err);
@@ -63,15 +78,11 @@ static int read_log(struct report *report)
 
 void report_read_audit(struct report *report)
 {
-    for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
-        report->found[i].rows = json_array();
-        struct audit_query query = query_of(report, i);
-        if (query.key != NULL || query.operation != NULL) {
-            audit_log_select(&report->log, &query);
-        }
+    int status = SR_AGAIN;
+    for (unsigned i = 0; status == SR_AGAIN && i < READ_ATTEMPTS; i++) {
+        status = read_log(report);
     }
-    report->coverage.query = &report->query;
-    report->log_err.status = read_log(report);
+    report->log_err.status = status;
 }
 
 bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result)

@@ -183,6 +183,7 @@ def test_the_role_audit_follows_the_log_exactly_once(cluster, tmp_path):
     assert "administrator" in failure(cluster, "audit", "search")
     assert "administrator" in failure(cluster, "pending", "cancel", "1", client="siem")
     assert "denied" in failure(cluster, "get", KEY, client="siem")
+    before = search(cluster)[-1]["entry"] + 1  # that search has an entry too
     cursor, seen = tmp_path / "cursor", []
     command = [STRONGROOM, "audit", "search", "--follow", "--cursor", cursor, "--json"]
     for number in range(2):
@@ -202,7 +203,7 @@ def test_the_role_audit_follows_the_log_exactly_once(cluster, tmp_path):
             seen += map(json.loads, follower.stdout)
         assert follower.returncode == 0
     assert [one["entry"] for one in seen] == list(range(1, len(seen) + 1))
-    polls = [one for one in seen if (one["operation"], one["outcome"]) == ("audit.read", "admitted") and "until=" not in one["detail"]]
+    polls = [one for one in seen if (one["operation"], one["outcome"]) == ("audit.read", "admitted") and one["entry"] > before]
     assert 3 <= len(polls) <= 5  # one for each connection, not for each poll
     assert search(cluster, "--after", "5")[0] == seen[5]
     assert search(cluster, "--cursor", str(cursor))[0]["entry"] == len(seen) + 1

@@ -2,40 +2,24 @@
 """Tests that a search with the audit index has the results and warnings of a full scan, and is audited once."""
 
 import contextlib
-import os
 
+import grpc
 import pytest
 
 from harness import messages as m
-from harness.audit.cluster import INCOMPLETE, configure, now, search, status
+from harness.audit.cluster import INCOMPLETE, configure, flush, now, pad, pad_through, search, status
 from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.erasure.cluster import call
 from harness.faults.inject import give_clocks, set_clock
+from harness.library.interceptor import Interceptor
 from harness.settings import reload
-
-
-def pad_through(channel, megabytes):
-    """Adds entries that no search matches. An index page covers one megabyte."""
-    for _ in range(int(35 * megabytes)):
-        call(channel, m.DeleteRangeRequest(key=b"pad/" + os.urandom(15000).hex().encode()))
-
-
-def pad(cluster, megabytes):
-    with cluster.nodes[0].channel() as channel:
-        pad_through(channel, megabytes)
-
-
-def flush(cluster):
-    for node in cluster.nodes:
-        assert node.stop() == 0
-    cluster.start()
 
 
 def compare(cluster, *words):
     indexed, scanned = (cluster.strongroom(*words, *more, check=False) for more in ((), ("--full-scan",)))
     assert (indexed.returncode, indexed.stdout) == (scanned.returncode, scanned.stdout), indexed.stderr
-    assert [line for line in indexed.stderr.splitlines() if "checking the entire log" not in line] == scanned.stderr.splitlines()
+    assert [line for line in indexed.stderr.splitlines() if "searching again" not in line] == scanned.stderr.splitlines()
     return indexed
 
 
@@ -99,6 +83,41 @@ def test_only_the_same_caller_continues_without_an_entry(indexed):
         assert added(channel, 71, ("on-behalf-of", "other")) == 1
     with indexed.nodes[0].channel() as channel:
         assert added(channel, 71) == 1
+
+
+def test_the_entry_of_a_read_states_no_limit_that_a_later_call_can_drop(indexed):
+    before = status(indexed)["log"]["last"]
+    with indexed.nodes[0].channel() as channel:  # after=5, until=6, only denials
+        channel.unary_unary("/strongroom.v1.Audit/Read")(bytes([8, 5, 16, 6, 26, 2, 48, 1]), timeout=WAIT_TIMEOUT_S)
+    assert search(indexed, "--after", str(before))[0]["detail"].startswith("after=5 node=")
+
+
+def test_a_report_that_a_move_overtakes_starts_again(indexed):
+    def overtake(_, context):
+        reads = [request.path.endswith("/Read") for request in proxy.requests]
+        if reads[-1] and sum(reads) == 3:
+            context.abort(grpc.StatusCode.ABORTED, "the audit log is pruned")
+    words = ("--prefix", "person/1/", "--full-scan")
+    with Interceptor(indexed.nodes[0]) as proxy:
+        proxy.on_response = overtake
+        assert Report(indexed, *words, "--endpoints", proxy.tls_endpoint)["Calls"] == Report(indexed, *words)["Calls"]
+
+
+def test_a_future_entry_does_not_disable_the_index(one_node):
+    [node] = one_node.nodes
+    give_clocks(one_node)
+    configure([node])
+    one_node.start()
+    for shift_s in (7200, 0):
+        set_clock(node, shift_s)
+        one_node.put("other", "x")
+    pad(one_node, 6.3)
+    flush(one_node)
+    sizes = []
+    with Interceptor(node) as proxy:
+        proxy.on_response = lambda message, _: sizes.append(len(message))
+        done = one_node.strongroom("audit", "search", "--key", "person/1/a", "--since", now(), "--endpoints", proxy.tls_endpoint)
+    assert "searching again" in done.stderr and 0 < sum(sizes) < 5 << 20
 
 
 def test_pages_with_wrong_times_are_reported(one_node):

@@ -15,8 +15,10 @@ import time
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness import messages as m
 from harness.cluster import wait_for
 from harness.command import cli_json
+from harness.erasure.cluster import call
 
 READS = "person/"  # reads of these keys are audited
 INCOMPLETE = 5  # the exit code of a search that the log does not cover
@@ -64,6 +66,23 @@ def now():
 
 def verify(cluster, *words):
     return cli_json(cluster, "audit", "verify", *words)[0]["copies"]
+
+
+def pad_through(channel, megabytes):
+    """Adds entries that no search matches. An index page covers one megabyte."""
+    for _ in range(int(35 * megabytes)):
+        call(channel, m.DeleteRangeRequest(key=b"pad/" + os.urandom(15000).hex().encode()))
+
+
+def pad(cluster, megabytes):
+    with cluster.nodes[0].channel() as channel:
+        pad_through(channel, megabytes)
+
+
+def flush(cluster):
+    for node in cluster.nodes:
+        assert node.stop() == 0
+    cluster.start()
 
 
 class Chaos:

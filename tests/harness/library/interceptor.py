@@ -52,7 +52,8 @@ class Interceptor(grpc.GenericRpcHandler, contextlib.AbstractContextManager):
             try:
                 for response in responses:
                     self.on_response(response, context)
-                    yield response.replace(*self.addresses)
+                    is_hashed = request.path == "/strongroom.v1.Audit/Read"
+                    yield response if is_hashed else response.replace(*self.addresses)
             except grpc.RpcError as error:
                 context.abort(error.code(), error.details())
 

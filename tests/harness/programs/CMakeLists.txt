@@ -20,3 +20,7 @@ target_link_libraries(dump_datadir PRIVATE sr_datadir)
 add_executable(strongroomd_next strongroomd_next.c)
 target_link_libraries(strongroomd_next PRIVATE sr_daemon)
 target_link_options(strongroomd_next PRIVATE LINKER:--wrap=sr_config_load)
+# strongroomd with audit indexes that omit entries.
+add_executable(strongroomd_false_index false_index.c)
+target_link_libraries(strongroomd_false_index PRIVATE sr_daemon)
+target_link_options(strongroomd_false_index PRIVATE LINKER:--wrap=sr_audit_indexer_add)
