@@ -14,7 +14,7 @@ strongroom_library(sr_owner_lookup
 strongroom_library(sr_backup_jobs
     SOURCES attempt.c audit_mover.c claim.c context.c existence_check.c history_check.c job.c job_due.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
-        erasure/page_cache.c erasure/subject_keys.c
+        erasure/page_cache.c erasure/connections.c erasure/subject_keys.c
         related/objects.c related/ownership.c related/related.c
     LINK sr_backup_policy sr_backup_metrics sr_owner_lookup)
 # Restore tests.

@@ -122,6 +122,9 @@ int attempt_claim(struct attempt *attempt, struct sr_err *err)
 static bool is_progressing(struct sr_backup_job *job, bool idle)
 {
     unsigned long long bytes = sr_target_moved_bytes(job->target);
+    if (job->keys.separate_target != NULL) {
+        bytes += sr_target_moved_bytes(job->keys.separate_target);
+    }
     if (idle) {
         job->progress_ns = 0;
         return true;

@@ -56,6 +56,47 @@ static bool is_final_error(enum sr_api_error error)
            error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG;
 }
 
+struct survey {
+    const struct attempt *attempt;
+    int64_t unlisted; /* the highest revision of an earlier full backup that the catalog lacks */
+};
+
+static int note_unlisted(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct survey *survey = arg;
+    const struct attempt *attempt = survey->attempt;
+    struct sr_object_parts parts;
+    (void)err;
+    if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST &&
+        parts.revision > survey->unlisted && parts.sequence != attempt->claim->sequence &&
+        sr_backup_entry(attempt->catalog, attempt->job->config->name, parts.sequence) == NULL) {
+        survey->unlisted = parts.revision;
+    }
+    return SR_OK;
+}
+
+/* Returns the revision up to which backups outside the catalog may need subject keys, as after the
+ * target was renamed. Their incremental backups end before any later full one. */
+static int64_t find_unlisted(const struct attempt *attempt)
+{
+    const struct sr_backup_job *job = attempt->job;
+    struct survey survey = {attempt, 0};
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(attempt->prefix_id, SR_ARCHIVE_FULL, prefix);
+    if (job->keys.stored.point.epoch == 0 ||
+        sr_target_list(job->target, prefix, note_unlisted, &survey, &(struct sr_err){0}) != SR_OK) {
+        return attempt->info.header.revision;
+    }
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(attempt->catalog, job->config->name, SR_ARCHIVE_FULL);
+    if (survey.unlisted == 0) {
+        return 0;
+    }
+    return chain != NULL && chain->unlisted_revision > survey.unlisted
+               ? chain->unlisted_revision
+               : attempt->info.header.revision;
+}
+
 /* Repeats the proposal until its outcome is known, or the node shuts down. */
 static int propose_completion(struct attempt *attempt, bool keep_claim, struct sr_err *err)
 {
@@ -75,6 +116,7 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
     done.locked_until_ms = attempt->locked_until_ms;
     done.state_hash =
         (ProtobufCBinaryData){sizeof(attempt->info.keyed_state), attempt->info.keyed_state};
+    done.unlisted_revision = job->kind == SR_ARCHIVE_FULL ? find_unlisted(attempt) : 0;
     done.keep_claim = keep_claim;
     done.audit_until = attempt->info.audit.head.number;
     done.audit_expired = attempt->audit_expired;

@@ -202,6 +202,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     }
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         sr_target_cancel(scheduler->jobs[i].target);
+        sr_key_connections_cancel(&scheduler->jobs[i].keys.connections);
         if (scheduler->jobs[i].keys.separate_target != NULL) {
             sr_target_cancel(scheduler->jobs[i].keys.separate_target);
         }

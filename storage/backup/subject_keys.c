@@ -299,7 +299,10 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
                           OBJECTS_MAX);
     }
     list->names = sr_realloc(list->names, (list->count + 1) * sizeof(*list->names));
-    list->count += sr_subject_keys_parse(object->name, &list->names[list->count]);
+    struct sr_subject_keys_name *name = &list->names[list->count];
+    list->count += sr_subject_keys_parse(object->name, name);
+    name->size = object->size;
+    name->modified_ms = object->modified_ms;
     return SR_OK;
 }
 

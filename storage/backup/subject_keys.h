@@ -39,6 +39,8 @@ struct sr_subject_keys_name {
      * and history. Of a page, the start of its hash. */
     uint64_t key_tag;
     char text[SR_TARGET_NAME_MAX];
+    uint64_t size; /* these two only in a listing, as in struct sr_target_object */
+    uint64_t modified_ms;
 };
 
 /* What a head records of a page. */
@@ -46,6 +48,7 @@ struct sr_key_page {
     uint64_t version;
     uint8_t sha256[SR_SHA256_BYTES]; /* of its object */
     uint8_t key[SR_KEY_BYTES];
+    uint64_t size; /* of its object; not in the head, and 0 unless the caller sets it */
 };
 
 /* Zero it at first. */

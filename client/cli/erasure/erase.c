@@ -263,21 +263,15 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
         return command_usage(ctx, "--from: %s", erase->err.text);
     }
     int code = check_subjects(erase, list.subjects, list.count);
+    /* A repeated command also waits for the changes of the first. */
+    list.last_erasure = erase->status->state->erasures;
+    list.key_epoch = erase->status->state->hidden_epoch;
     code = code == EXIT_DONE ? erase_list_send(&list, ctx, method_of(erase), erase->reason) : code;
     if (code != EXIT_DONE) {
         return code;
     }
     if (list.empty > 0 && !erase->cancels) {
         output_warning("%zu subjects had no current records: check their spelling", list.empty);
-    }
-    if (list.skipped > 0) {
-        output_warning("%zu subjects were skipped, because they are not hidden: they may be "
-                       "visible, or already erased",
-                       list.skipped);
-    }
-    if (list.changed == 0) {
-        return output_failure(NAME, EXIT_FAILED, "`" NAME " --status` lists the hidden subjects",
-                              "nothing was changed");
     }
     output_result(NULL, "%s: %zu subjects with %" PRIu64 " records\n",
                   erase->cancels     ? "canceled"
@@ -287,8 +281,17 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
                                (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
                                (json_int_t)list.skipped);
-    return list.hidden == 0 ? await_completion(erase, list.last_erasure, result)
-                            : await_targets(erase, list.key_epoch, result);
+    code = list.hidden == 0 && !erase->cancels ? await_completion(erase, list.last_erasure, result)
+                                               : await_targets(erase, list.key_epoch, result);
+    size_t were_done = erase->cancels ? list.visible : list.erased;
+    if (list.skipped > were_done) {
+        return output_failure(
+            NAME, EXIT_FAILED,
+            "`strongroom audit search --operation erasure` shows what happened to them",
+            "%zu subjects were not hidden, and are %s", list.skipped - were_done,
+            erase->cancels ? "already erased" : "NOT erased");
+    }
+    return code;
 }
 
 static int erase_subject(struct erase *erase)

@@ -34,7 +34,7 @@ struct pass {
     struct erase_list *list;
     struct command_context *ctx;
     const char *method;
-    char *reason; /* NULL: the method is Query */
+    const char *reason; /* NULL: the method is Query */
     const ProtobufCMessageDescriptor *response;
 };
 
@@ -97,7 +97,12 @@ static void finish(struct item *item, const void *response, const char *error)
     if (response == NULL) {
         item->pass->list->skipped += item->is_done;
     } else if (item->pass->reason == NULL) {
-        item->page = ((const Strongroom__V1__ErasureQueryResponse *)response)->page;
+        const Strongroom__V1__ErasureQueryResponse *found = response;
+        item->page = found->page;
+        item->pass->list->visible +=
+            found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
+        item->pass->list->erased +=
+            found->state > STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
     } else {
         count(item->pass->list, response);
     }
@@ -108,7 +113,7 @@ static Strongroom__V1__EraseRequest request_of(const struct item *item)
 {
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
     request.subject = sr_binary_from(sr_bytes_of(item->subject));
-    request.reason = item->pass->reason;
+    request.reason = sr_unconst(item->pass->reason);
     return request;
 }
 
@@ -188,7 +193,7 @@ static int compare_items(const void *one, const void *other)
 }
 
 int erase_list_send(struct erase_list *list, struct command_context *ctx, const char *method,
-                    char *reason)
+                    const char *reason)
 {
     struct pass query = {list, ctx, "/strongroom.v1.Erasure/Query", NULL,
                          &strongroom__v1__erasure_query_response__descriptor};

@@ -18,8 +18,10 @@ struct erase_list {
     size_t empty;   /* of those, the ones without current records */
     size_t hidden;  /* of those, the ones that were hidden or shown, and not erased */
     size_t skipped; /* not canceled or confirmed, because they were not hidden */
+    size_t erased;  /* before this command, of all subjects */
+    size_t visible; /* likewise, without any erasure */
     uint64_t records;
-    uint64_t last_erasure; /* its number; 0: no key is being destroyed */
+    uint64_t last_erasure; /* its number */
     uint32_t key_epoch;    /* of the last request or cancellation */
 };
 
@@ -29,7 +31,7 @@ int erase_list_read(struct erase_list *list, const char *path, struct sr_err *er
 /* Calls @method of the Erasure service for each subject, and shows the progress. Returns EXIT_DONE,
  * or prints the first error and returns its exit code. */
 int erase_list_send(struct erase_list *list, struct command_context *ctx, const char *method,
-                    char *reason);
+                    const char *reason);
 void erase_list_close(struct erase_list *list);
 
 #endif

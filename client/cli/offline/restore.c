@@ -263,6 +263,10 @@ static void print_created(const struct restore *restore, const struct sr_restore
                       " whose keys are lost\n",
                       staged->erased, staged->keyless);
     }
+    if (restore->source.subjects.drops_keyless) {
+        output_warning("if keys were lost, so were their erasures and requests: repeat those for "
+                       "subjects with values older than their pattern");
+    }
     print_users(restore, &staged->narrowed);
     output_result(NULL,
                   "  continues    at revision %" PRId64 ", with the history that the backup has\n",

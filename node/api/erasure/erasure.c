@@ -237,11 +237,6 @@ static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes su
     return false;
 }
 
-static bool is_same(ProtobufCBinaryData a, struct sr_bytes b)
-{
-    return sr_bytes_equal(sr_bytes_from(a), b);
-}
-
 static void query(struct sr_store *store, const Strongroom__ErasureState *state,
                   const struct sr_hidden_subject *hidden, struct sr_bytes name,
                   Strongroom__V1__ErasureQueryResponse *ret)
@@ -249,13 +244,7 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
     struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
     uint32_t epoch = info.erased;
     ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
-    /* The erasure may be newer than @state, or be one of those that it does not list. */
-    bool is_pending =
-        epoch > state->key_epoch || (state->unlisted_epoch != 0 && epoch >= state->unlisted_epoch);
-
-    for (size_t i = 0; i < state->n_pending; i++) {
-        is_pending |= is_same(state->pending[i]->subject, name);
-    }
+    bool is_pending = sr_erasure_is_pending(state, epoch);
     ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
                               : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;

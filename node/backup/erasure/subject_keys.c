@@ -54,6 +54,13 @@ static inline bool round_owns(const struct round *round, const struct sr_subject
            name->key_tag >> 32 == round->desired.key_tag >> 32;
 }
 
+static struct sr_key_target key_target_of(const struct round *round, struct sr_target *target)
+{
+    struct sr_key_uploader *uploader = round->uploader;
+    return (struct sr_key_target){uploader->context, uploader->config, target,
+                                  target == round->key_target ? &uploader->connections : NULL};
+}
+
 static int superseded(struct round *round, struct sr_err *err)
 {
     round->is_superseded = true;
@@ -268,14 +275,24 @@ static bool round_has_older(const struct round *round, const struct sr_target *t
     return false;
 }
 
-/* The heads of a cluster sort before its pages, so a head that stays keeps its pages. */
+static int remove_listed(void *arg, struct sr_target *target, size_t position, struct sr_err *err)
+{
+    const struct sr_subject_keys_list *list = arg;
+    int status = sr_target_remove(target, list->names[position].text, err);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Heads are deleted first, so that one that stays keeps its pages. */
 static void remove_older(struct round *round, struct sr_target *target, struct sr_err *problem)
 {
     const struct sr_subject_keys_name *stored = &round->uploader->stored;
+    struct sr_key_target to = key_target_of(round, target);
+    SR_AUTO(sr_buf_close) struct sr_buf heads = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf pages = {0};
+    struct sr_err err = {0};
     bool proceed = true;
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *name = &round->list.names[i];
-        struct sr_err err = {0};
         round->is_held |= name->cluster_id == 0; /* it sorts first */
         bool is_own = name->cluster_id == round->desired.cluster_id;
         bool has_diverged = is_own && name->page == SR_SUBJECT_HEAD && is_older_head(round, name) &&
@@ -288,12 +305,17 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
                 " also stores keys at this target (see strongroom backup adopt): %s/%s",
                 name->cluster_id, sr_target_title(target), name->text);
         } else if (proceed && is_older(round, target, name)) {
-            int status = sr_target_remove(target, name->text, &err);
-            proceed = status == SR_OK || status == SR_NOT_FOUND;
-            if (!proceed) {
-                (void)sr_err_set(problem, status, "failed to delete old keys: %s", err.text);
-            }
+            sr_buf_append_u32(name->page == SR_SUBJECT_HEAD ? &heads : &pages, (uint32_t)i);
         }
+    }
+    for (size_t at = 0; at < heads.size; at += 4) {
+        if (remove_listed(&round->list, target, sr_get_u32(heads.data + at), &err) != SR_OK) {
+            (void)sr_err_set(problem, err.status, "failed to delete old keys: %s", err.text);
+            return;
+        }
+    }
+    if (sr_key_target_each(&to, &pages, remove_listed, &round->list, &err) != SR_OK) {
+        (void)sr_err_set(problem, err.status, "failed to delete old keys: %s", err.text);
     }
 }
 
@@ -396,6 +418,13 @@ static int start_round(struct round *round, struct sr_err *err)
 
 /* ---- The newest head ---- */
 
+static int verify_pages(struct round *round, const struct sr_subject_keys_name *head,
+                        const struct sr_key_pages *pages, struct sr_err *err)
+{
+    struct sr_key_target to = key_target_of(round, round->key_target);
+    return sr_page_cache_verify(&round->uploader->pages, &to, head, pages, err);
+}
+
 static int read_back(struct round *round, const struct sr_subject_keys_name *name,
                      struct sr_err *err)
 {
@@ -407,7 +436,7 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
                                name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys,
                                &pages, err));
     sr_buf_wipe(&keys); /* before the next request, which may be slow */
-    SR_TRY(sr_page_cache_verify(&round->uploader->pages, round->key_target, name, &pages, err));
+    SR_TRY(verify_pages(round, name, &pages, err));
     SR_TRY(sr_target_head(round->key_target, name->text, &object, err));
     round->uploader->stored = *name;
     sr_key_pages_close(&round->uploader->stored_pages);
@@ -437,8 +466,7 @@ static int find_newest(struct round *round, struct sr_err *err)
         bool is_known = !round->thorough &&
                         (!round_has_older(round, round->key_target) || uploader->is_locked) &&
                         strcmp(name->text, uploader->stored.text) == 0;
-        int read = is_known ? sr_page_cache_verify(&uploader->pages, round->key_target, name,
-                                                   &uploader->stored_pages, err)
+        int read = is_known ? verify_pages(round, name, &uploader->stored_pages, err)
                             : read_back(round, name, err);
         if (read != SR_CORRUPT && read != SR_LIMIT) {
             return read == SR_NOT_FOUND ? superseded(round, err) : read;
@@ -467,7 +495,8 @@ static int put_keys(struct round *round, struct sr_err *err)
     SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
     struct sr_subjects *table = sr_store_subjects(context->store);
     struct sr_page_cache *pages = &round->uploader->pages;
-    SR_TRY(sr_page_cache_upload(pages, round->key_target, &round->desired, table, err));
+    struct sr_key_target to = key_target_of(round, round->key_target);
+    SR_TRY(sr_page_cache_upload(pages, &to, &round->desired, err));
     SR_TRY(sr_subject_keys_pack(&round->desired, round->erasure_state, table, &pages->packed,
                                 &keyring, round->catalog, &file, err));
     return sr_subject_keys_put(round->key_target, &round->desired, sr_buf_bytes(&file), err);
@@ -567,8 +596,8 @@ void sr_key_uploader_close(struct sr_key_uploader *uploader)
 {
     uploader->stored = (struct sr_subject_keys_name){0};
     sr_key_pages_close(&uploader->stored_pages);
-    sr_key_pages_close(&uploader->pages.packed);
-    sr_key_pages_close(&uploader->pages.verified);
+    sr_page_cache_close(&uploader->pages);
+    sr_key_connections_close(&uploader->connections);
 }
 
 int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, struct sr_err *err)
@@ -655,34 +684,31 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
     }
 }
 
-/* SR_NOT_FOUND: @list lacks a page of @head. Or as sr_subject_keys_get. */
-static int check_pages_listed(struct sr_target *target, const struct sr_subject_keys_list *list,
-                              const struct sr_subject_keys_name *head, struct sr_err *err)
+static int check_head(const struct sr_key_target *to, struct sr_page_cache *cache,
+                      const struct sr_subject_keys_name *head, struct sr_err *err)
 {
     SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
     SR_AUTO(sr_buf_close) struct sr_buf file = {0};
-    size_t listed = 0;
-    SR_TRY(sr_subject_keys_get(target, head->text, SR_OBJECT_ANY_SIGNER, NULL, &file, &pages, err));
-    for (size_t i = 0; i < list->count; i++) {
-        listed += list->names[i].cluster_id == head->cluster_id &&
-                  sr_key_pages_include(&pages, &list->names[i]);
-    }
-    return listed == pages.count ? SR_OK : SR_NOT_FOUND;
+    SR_TRY(sr_subject_keys_get(to->target, head->text, SR_OBJECT_ANY_SIGNER, NULL, &file, &pages,
+                               err));
+    return sr_page_cache_verify(cache, to, head, &pages, err);
 }
 
-int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
-                                 struct sr_err *err)
+int sr_subject_keys_check(const struct sr_key_target *to, struct sr_page_cache *cache,
+                          struct sr_err *err)
 {
+    const struct sr_backup_context *context = to->context;
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(context->store);
     if (state->key_epoch == 0) {
         return SR_OK;
     }
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
-    SR_TRY(sr_subject_keys_list(target, state->lineage, &list, err));
+    SR_TRY(sr_subject_keys_list(to->target, state->lineage, &list, err));
+    sr_page_cache_keep_listed(cache, context->cluster_id, &list);
     for (size_t i = list.count; i-- > 0;) {
         if (list.names[i].cluster_id == context->cluster_id &&
             list.names[i].page == SR_SUBJECT_HEAD) {
-            int status = check_pages_listed(target, &list, &list.names[i], err);
+            int status = check_head(to, cache, &list.names[i], err);
             if (status != SR_NOT_FOUND && status != SR_CORRUPT) {
                 return status;
             }

@@ -27,6 +27,7 @@ struct sr_key_uploader {
     struct sr_subject_keys_name stored; /* last read back; its text is initially empty */
     struct sr_key_pages stored_pages;   /* of that head */
     struct sr_page_cache pages;
+    struct sr_key_connections connections;
     struct sr_key_location location; /* of the keys, as last recorded; initially zero */
     uint64_t covered_index;          /* covers all backups up to this Raft index */
     bool is_locked;                  /* by the bucket */
@@ -36,7 +37,7 @@ struct sr_key_uploader {
     uint64_t due_ns;      /* when this member starts a pending upload; 0: none is pending */
 };
 
-/* Releases the memory of @uploader, but not its targets. */
+/* Releases what @uploader has allocated. */
 void sr_key_uploader_close(struct sr_key_uploader *uploader);
 /* Ensures that the target has the keys for everything applied so far. If there are subjects,
  * uploader->stored then names the head. @thorough: read all back, and add the rows of newer
@@ -49,9 +50,9 @@ bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t i
  * and after a grace period on other members. */
 void sr_key_uploader_step(struct sr_key_uploader *uploader);
 
-/* Checks that @target, the location of the subject keys, lists a head of this cluster and its
- * pages, if it has subject keys. SR_AGAIN: it does not. Other errors are the target's. */
-int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
-                                 struct sr_err *err);
+/* Checks that @to has an intact head of this cluster with its pages, if it has subject keys. Reads
+ * only the pages that @cache lacks. SR_AGAIN: it does not. Other errors are the target's. */
+int sr_subject_keys_check(const struct sr_key_target *to, struct sr_page_cache *cache,
+                          struct sr_err *err);
 
 #endif

@@ -92,7 +92,9 @@ static int check_restorable(const struct sr_related_task *task,
                           "this cluster has no tested full backup at the target yet");
     }
     SR_TRY(status);
-    return sr_subject_keys_check_listed(task->context, keys, err);
+    struct sr_key_target to = {task->context, task->config, keys, NULL};
+    SR_AUTO(sr_page_cache_close) struct sr_page_cache cache = {0};
+    return sr_subject_keys_check(&to, &cache, err);
 }
 
 /* @catalog must have a full backup at @target. */

@@ -24,6 +24,7 @@ struct sweep {
     struct sr_staged *staged;
     struct sr_store *store;
     struct sr_subject_patterns patterns;
+    bool is_outdated;  /* the keys no longer show all erasures that affect this backup */
     bool must_compact; /* a version, live or not, has no key, or is erased but readable */
     struct sr_buf plain;
     struct sr_buf to_delete;       /* record keys, each preceded by its size u16 */
@@ -50,6 +51,8 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
         return SR_OK;
     }
     sr_subject_patterns_update(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
+    const Strongroom__ErasureState *state = store->system_records[SR_SYSTEM_ERASURE]->message;
+    sweep->is_outdated = sweep->staged->state.revision <= state->forgotten_revision;
     sr_random_bytes(random, sizeof(random));
     sr_put_u32(random, sweep->patterns.key_epoch);
     return sr_subjects_unpack(
@@ -72,7 +75,10 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
             return SR_OK;
         }
         struct sr_subject subject = sr_subject_named(cipher, prefix);
-        return sr_subjects_find(table, &subject, NULL) == SR_SUBJECT_ERASED ? SR_NOT_FOUND : SR_OK;
+        if (sr_subjects_find(table, &subject, NULL) == SR_SUBJECT_ERASED) {
+            return SR_NOT_FOUND;
+        }
+        return sweep->is_outdated ? SR_KEY : SR_OK;
     }
     struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
     sr_buf_reserve(&sweep->plain, event->value.size);
@@ -189,7 +195,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     if (sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
         return sr_err_set(err, SR_CORRUPT,
                           "the subject keys do not decrypt %" PRIu64
-                          " records, which were not erased",
+                          " records, and do not show them as erased",
                           sweep->staged->keyless);
     }
     if (sweep->must_compact) {

@@ -23,6 +23,7 @@ struct downloads {
         struct sr_buf file;
     } * list;
     bool has_progressed;
+    bool omits_lost; /* pages that are missing or corrupt */
 };
 
 static void downloads_close(struct downloads *downloads)
@@ -42,8 +43,12 @@ static int get_page(struct downloads *downloads, struct sr_target *target,
     if (known->file.size > 0 && memcmp(known->sha256, page->sha256, SR_SHA256_BYTES) == 0) {
         return SR_OK;
     }
-    SR_TRY(sr_key_page_get(target, head, number, page, &file, err));
     sr_buf_close(&known->file);
+    int status = sr_key_page_get(target, head, number, page, &file, err);
+    if (status != SR_OK) {
+        return downloads->omits_lost && (status == SR_NOT_FOUND || status == SR_CORRUPT) ? SR_OK
+                                                                                         : status;
+    }
     known->file = SR_TAKE(file);
     memcpy(known->sha256, page->sha256, SR_SHA256_BYTES);
     downloads->has_progressed = true;
@@ -77,9 +82,11 @@ static int get_keys(struct downloads *downloads, struct sr_target *target,
     sr_buf_reserve(&all, size); /* a buffer that grows leaves copies behind */
     sr_buf_append(&all, head.data, head.size);
     for (uint32_t i = 0; i < pages.count; i++) {
-        SR_TRY(
-            sr_key_page_decrypt(&pages.list[i], sr_buf_bytes(&downloads->list[i].file), &all, err));
-        sr_buf_close(&downloads->list[i].file);
+        struct sr_buf *file = &downloads->list[i].file;
+        if (file->size > 0) {
+            SR_TRY(sr_key_page_decrypt(&pages.list[i], sr_buf_bytes(file), &all, err));
+        }
+        sr_buf_close(file);
     }
     sr_buf_wipe(ret);
     *ret = SR_TAKE(all);
@@ -100,7 +107,8 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
 {
     struct sr_subject_keys_list list = {0};
     SR_AUTO(downloads_close)
-    struct downloads downloads = {.list = sr_calloc(SR_SUBJECT_PAGES_MAX, sizeof(struct download))};
+    struct downloads downloads = {.list = sr_calloc(SR_SUBJECT_PAGES_MAX, sizeof(struct download)),
+                                  .omits_lost = source->drops_keyless};
     int status = SR_NOT_FOUND;
     int attempts = LISTINGS_MAX;
     target = source->target != NULL ? source->target : target;
@@ -175,8 +183,14 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     if (needed.point.epoch == 0) {
         return SR_OK;
     }
+    /* A page that seems lost may only have been replaced, so first try to get all. */
+    struct sr_subject_source strict = *source;
+    strict.drops_keyless = false;
     int status =
-        sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
-    return source->drops_keyless && (status == SR_NOT_FOUND || status == SR_CORRUPT) ? SR_OK
-                                                                                     : status;
+        sr_subject_keys_fetch(&strict, target, &needed, plan->fingerprint, keyring, ret, err);
+    if (!source->drops_keyless || (status != SR_NOT_FOUND && status != SR_CORRUPT)) {
+        return status;
+    }
+    status = sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
+    return status == SR_NOT_FOUND || status == SR_CORRUPT ? SR_OK : status;
 }

@@ -551,6 +551,7 @@ static void advance_chain(struct catalog_builder *builder,
     chain->last_sequence = builder->claim.sequence;
     chain->last_manifest_sha256 = completion->manifest_sha256;
     chain->until_revision = completion->until_revision;
+    chain->unlisted_revision = completion->unlisted_revision;
     chain->audit_until = completion->audit_until;
     chain->audit_expired = completion->audit_expired;
     chain->finished_ms = completion->finished_ms;

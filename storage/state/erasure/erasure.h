@@ -24,6 +24,8 @@ const Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
 
 /* Whether @state still belongs to the cluster from which this one was created. */
 bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureState *state);
+/* Whether the erasure that has started @key_epoch (0: none) may be incomplete as of @state. */
+bool sr_erasure_is_pending(const Strongroom__ErasureState *state, uint32_t key_epoch);
 /* Whether a compaction up to @revision has finished in this node's database. */
 bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision);
 /* Whether @state has the pattern @text. */

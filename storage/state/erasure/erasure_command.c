@@ -342,6 +342,7 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->had_key = sr_subjects_erase(step->table, step->subject.id, step->command->random.data,
                                        entry->has_copies ? 0 : entry->revision);
     enter_epoch(state, step->command->random);
+    entry->key_epoch = state->key_epoch;
     if (can_list(state, entry)) {
         builder->pending[state->n_pending++] = entry;
     } else if (state->unlisted_epoch == 0) {
@@ -357,7 +358,7 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
 {
     const struct sr_hidden_subject *hidden = step->hidden;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
-        return grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
+        return hidden != NULL || grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
     }
     if (hidden == NULL) {
         step->error = SR_API_SUBJECT_NOT_HIDDEN;

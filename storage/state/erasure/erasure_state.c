@@ -102,6 +102,13 @@ bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__Era
     return state->epoch > 0 && state->cluster_id != store->options.cluster_id;
 }
 
+bool sr_erasure_is_pending(const Strongroom__ErasureState *state, uint32_t key_epoch)
+{
+    return key_epoch > state->key_epoch ||
+           (state->n_pending > 0 && key_epoch >= state->pending[0]->key_epoch) ||
+           (state->unlisted_epoch != 0 && key_epoch >= state->unlisted_epoch);
+}
+
 bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision)
 {
     return atomic_load(&store->compacted_to) >= revision;

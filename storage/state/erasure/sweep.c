@@ -22,13 +22,18 @@
 struct needs {
     const Strongroom__ErasureState *state;
     const Strongroom__BackupCatalog *catalog;
-    int64_t recent;    /* any state from this revision on may be in a backup, now or later */
-    int64_t inherited; /* likewise up to this revision; -1: none */
+    int64_t recent;   /* any state from this revision on may be in a backup, now or later */
+    int64_t unlisted; /* likewise up to this revision; -1: none */
 };
 
 static int64_t smaller(int64_t a, int64_t b)
 {
     return a < b ? a : b;
+}
+
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
 }
 
 static int64_t recent_at(const Strongroom__BackupCatalog *catalog, const char *target)
@@ -49,6 +54,9 @@ static struct needs needs_of(const Strongroom__ErasureState *state,
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
         needs.recent = smaller(needs.recent, recent_at(catalog, catalog->chain[i]->target));
+        if (catalog->chain[i]->unlisted_revision > 0) {
+            needs.unlisted = larger(needs.unlisted, catalog->chain[i]->unlisted_revision);
+        }
     }
     /* A former location may be used again, and the catalog does not list its backups. */
     for (size_t i = 0; i < state->n_copies; i++) {
@@ -57,8 +65,9 @@ static struct needs needs_of(const Strongroom__ErasureState *state,
         }
     }
     for (size_t i = 0; i < catalog->n_related; i++) {
-        needs.inherited =
-            catalog->related[i]->backups > 0 ? state->inherited_revision : needs.inherited;
+        if (catalog->related[i]->backups > 0) {
+            needs.unlisted = larger(needs.unlisted, state->inherited_revision);
+        }
     }
     return needs;
 }
@@ -69,8 +78,8 @@ static bool is_needed(const struct needs *needs, const struct sr_subject_info *i
     if (info->is_hidden || info->unused <= 0) {
         return info->is_hidden;
     }
-    if (info->unused >= needs->recent || info->created <= needs->inherited ||
-        (info->erased != 0 && needs->state->completed < needs->state->erasures)) {
+    if (info->unused >= needs->recent || info->created <= needs->unlisted ||
+        sr_erasure_is_pending(needs->state, info->erased)) {
         return true;
     }
     for (size_t i = 0; i < needs->catalog->n_entry; i++) {
@@ -207,6 +216,9 @@ enum sr_api_error sr_sweep_apply(struct sr_store *store, Strongroom__ErasureStat
             continue;
         }
         if (info.unused > 0) {
+            bool is_legacy = info.erased != 0 && info.created == 0;
+            state->forgotten_revision =
+                larger(state->forgotten_revision, is_legacy ? info.unused : 0);
             sr_subjects_remove(store->subjects, info.row);
         } else {
             info.unused =

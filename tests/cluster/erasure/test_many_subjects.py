@@ -7,10 +7,12 @@ import json
 from harness import messages
 from harness.cluster import Cluster, wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.erasure.cluster import (call, erase, put, records, restore_new_cluster, send, start_with_subjects, status,
-                                     wait_complete)
+from harness.erasure.cluster import (PATTERN, call, erase, put, records, restore_new_cluster, send, start_with_subjects,
+                                     status, wait_complete)
 
 PAGE_ROWS = 4096
+SHORT_RETENTION = {"retention": {"last": 3, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
+                   "restore_test": {"enabled": False}}
 
 
 def subject(number):
@@ -23,6 +25,10 @@ def add(node, numbers):
             puts = [{"request_put": {"key": subject(number).encode(), "value": b"v"}} for number in numbers[at:at + 128]]
             revision = call(channel, messages.TxnRequest(success=puts)).header.revision
     return revision
+
+
+def query(node, number):
+    return send(node, messages.ErasureQueryRequest(subject=subject(number).encode()))
 
 
 def start_alone(deployment, **backup):  # noqa: F811
@@ -60,13 +66,16 @@ def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):
     deployment.wait_backed_up()
     assert first.read_bytes() == contents[first]
     second.write_bytes(contents[third])
-    assert "edited" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
-    cluster.strongroom("backup", "create")
+    put(node, b"ward/1", b"")
+    deployment.wait_backed_up()
     assert second.read_bytes() == contents[second]
 
     node.kill()
     third.unlink()
     assert "is missing" in restore_new_cluster(deployment).stderr
+    third.write_bytes(contents[second])
+    assert "edited" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
+    assert f"{PAGE_ROWS} whose keys are lost" in restore_new_cluster(deployment, "--drop-keyless").stdout
     third.write_bytes(contents[third])
     assert restore_new_cluster(deployment).returncode == 0
     assert len(records(deployment.start())) == 3 * PAGE_ROWS - 1
@@ -100,19 +109,23 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
 
         run(range(100), "--cancel")
         assert "after 100 of 400" in run(range(400), "--confirm", "--yes", check=False).stderr
-        done = json.loads(run(range(400), "--confirm", "--yes", client="officer").stdout)
-        assert (done["subjects"], done["skipped"], done["complete"]) == (300, 100, True)
+        assert "100 subjects were not hidden" in run(range(200), "--confirm", "--yes", client="officer", check=False).stderr
+        for changed in 200, 0:
+            done = json.loads(run(range(100, 400), "--confirm", "--yes", client="officer").stdout)
+            assert (done["subjects"], done["skipped"], done["complete"]) == (changed, 300 - changed, True)
+        assert "already erased" in run([100], "--cancel", check=False).stderr
         cluster.apply_policy({"erasure.grace_period": "1s"})
         run(range(50), "--yes")
         wait_complete(node, 350)
+        cluster.apply_policy({"erasure.grace_period": "0"})
+        run([400], "--yes")  # it keeps its grace period
         assert len(records(node)) == 51 and status(node).state.hidden_count == count - 400
 
 
 def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # noqa: F811
     cluster = deployment.cluster
     cluster.storage["sweep_min_subjects"] = 1
-    node = start_alone(deployment, retention={"last": 3, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
-                       restore_test={"enabled": False})
+    node = start_alone(deployment, **SHORT_RETENTION)
     add(node, range(3))
     deployment.wait_backed_up()
     cluster.strongroom("backup", "create")
@@ -123,16 +136,56 @@ def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # n
     cluster.etcdctl("compact", str(revision))
     wait_for(lambda: status(node).state.sweeps >= 2, "two sweeps")
 
-    def query():
-        return send(node, messages.ErasureQueryRequest(subject=subject(0).encode())).state
-
     for count in range(5):
-        assert count > 1 or (status(node).subjects, query()) == (2, messages.ErasureQueryResponse.COMPLETE)
+        assert count > 1 or (status(node).subjects, query(node, 0).state) == (2, messages.ErasureQueryResponse.COMPLETE)
         put(node, b"ward/1", b"")
         deployment.wait_backed_up()
         cluster.strongroom("backup", "create")
-    wait_for(lambda: (status(node).subjects, query()) == (1, messages.ErasureQueryResponse.NONE), "the removal")
+    wait_for(lambda: (status(node).subjects, query(node, 0).state) == (1, messages.ErasureQueryResponse.NONE), "the removal")
     put(node, subject(1).encode(), b"back")
     deployment.wait_backed_up()
     state = records(node)
     assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == state
+
+
+def test_backups_outside_the_catalog_keep_their_subjects_and_never_undo_an_erasure(deployment):  # noqa: F811
+    cluster, node = deployment.cluster, deployment.nodes[0]
+    cluster.nodes, cluster.storage["sweep_min_subjects"] = [node], 1
+    node.backup.update(SHORT_RETENTION)
+    node.write_config()
+    cluster.start()
+    put(node, subject(0).encode(), b"older than the pattern")
+    node.subjects = [PATTERN]
+    node.write_config()
+    cluster.apply_policy()
+    early = add(node, [1])
+    cluster.strongroom("backup", "create")
+    node.backup["targets"][0]["name"] = "renamed"
+    node.write_config()
+    cluster.apply_policy()
+    old = {path: path.read_bytes() for path in deployment.target.glob("*/full/*")}
+    cluster.strongroom("backup", "create")
+    cluster.strongroom("backup", "remove-target", "far")
+    send(node, messages.DeleteRangeRequest(key=subject(1).encode()))
+    erase(cluster, subject(0))
+
+    def back_up():
+        cluster.etcdctl("compact", str(put(node, b"ward/1", b"")))
+        cluster.strongroom("backup", "create")
+
+    for _ in range(4):
+        back_up()
+    add(node, [2])
+    send(node, messages.DeleteRangeRequest(key=subject(2).encode()))
+    wait_for(lambda: back_up() or not query(node, 2).page, "the removal of a later subject")
+    assert query(node, 0).page and query(node, 1).page
+    for path in old:
+        path.unlink(missing_ok=True)
+    wait_for(lambda: back_up() or not query(node, 0).page, "the removal of the erased subject")
+    back_up()
+    node.kill()
+    for path in deployment.target.glob("*/*/*.sr[am]"):
+        path.unlink()
+    for path, content in old.items():  # from a copy that has outlived them
+        path.write_bytes(content)
+    assert "do not decrypt 2 records" in restore_new_cluster(deployment, "--at", str(early)).stderr

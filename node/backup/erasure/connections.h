@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Spreads the requests for many pages of subject keys over several connections. A page takes about
+ * ten round trips to another region, and backups wait for them. Private to node/backup.
+ */
+#ifndef SR_NODE_BACKUP_ERASURE_CONNECTIONS_H
+#define SR_NODE_BACKUP_ERASURE_CONNECTIONS_H
+
+#include "node/backup/context.h"
+#include "storage/backup/parallel.h"
+
+#define SR_KEY_CONNECTIONS_MAX 15
+
+/* Further connections to the location of a target's keys, opened when needed. Zero it at first. */
+struct sr_key_connections {
+    struct sr_target *list[SR_KEY_CONNECTIONS_MAX];
+    atomic_size_t count;
+};
+
+/* An open location of subject keys. All is borrowed. */
+struct sr_key_target {
+    const struct sr_backup_context *context;
+    const struct sr_config_target *config;
+    struct sr_target *target;
+    struct sr_key_connections *more; /* NULL: use only @target */
+};
+
+/* As sr_parallel_run, with each u32 in @indexes. Blocks. */
+int sr_key_target_each(const struct sr_key_target *to, const struct sr_buf *indexes,
+                       sr_parallel_call_cb call, void *arg, struct sr_err *err);
+/* Any thread, once the context is stopping. */
+void sr_key_connections_cancel(struct sr_key_connections *connections);
+void sr_key_connections_close(struct sr_key_connections *connections);
+
+#endif
