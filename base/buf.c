@@ -105,6 +105,17 @@ void sr_buf_close(struct sr_buf *buf)
     *buf = (struct sr_buf){0};
 }
 
+void sr_buf_reserve_wiping(struct sr_buf *buf, size_t more)
+{
+    if (buf->capacity - buf->size < more) {
+        struct sr_buf larger = {0};
+        sr_buf_reserve(&larger, 2 * buf->size + more);
+        sr_buf_append(&larger, buf->data, buf->size);
+        sr_buf_wipe(buf);
+        *buf = larger;
+    }
+}
+
 void sr_buf_wipe(struct sr_buf *buf)
 {
     if (buf->data != NULL) {

@@ -102,6 +102,8 @@ void sr_buf_trim(struct sr_buf *buf);
 void sr_buf_close(struct sr_buf *buf); /* frees it; the buffer is empty and valid afterwards */
 /* Like sr_buf_close, but wipes the memory first. Use it for secrets. */
 void sr_buf_wipe(struct sr_buf *buf);
+/* Like sr_buf_reserve, but leaves no copy of the content in freed memory. */
+void sr_buf_reserve_wiping(struct sr_buf *buf, size_t more);
 
 /* A bounds-checked cursor over borrowed bytes. A read past the end sets failed, returns zeros, and
  * does not advance, so a decoder can read all fields and check once. */

@@ -235,6 +235,21 @@ enum sr_grpc_code {
     X(DICTIONARY_NOT_FOUND, NOT_FOUND, "strongroom: no dictionary has this name and version")      \
     X(DICTIONARY_PERMANENT, FAILED_PRECONDITION,                                                   \
       "strongroom: a policy has named this dictionary, so stored values may need it")              \
+    X(INDEX_DUPLICATE, FAILED_PRECONDITION,                                                        \
+      "strongroom: another record has this value in a unique index")                               \
+    X(INDEX_VALUE, INVALID_ARGUMENT,                                                               \
+      "strongroom: value: cannot be indexed: the JSON is ambiguous, too deep, or has too many "    \
+      "values")                                                                                    \
+    X(INDEX_INVALID, INVALID_ARGUMENT,                                                             \
+      "strongroom: invalid name, key pattern, or field of an index")                               \
+    X(INDEX_EXISTS, FAILED_PRECONDITION,                                                           \
+      "strongroom: an index of this name has another definition, or is being dropped")             \
+    X(INDEX_NOT_FOUND, NOT_FOUND, "strongroom: no index has this name")                            \
+    X(INDEX_NOT_READY, FAILED_PRECONDITION,                                                        \
+      "strongroom: the index is being built or dropped, or has failed")                            \
+    X(TOO_MANY_INDEXES, FAILED_PRECONDITION, "strongroom: a cluster has at most 64 indexes")       \
+    X(FIND_INVALID, INVALID_ARGUMENT,                                                              \
+      "strongroom: a lookup takes a value or bounds of at most 128 bytes, and no negative limit")  \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

@@ -361,6 +361,22 @@
 /* Versions that compaction removes in one transaction. */
 #define SR_COMPACTION_BATCH_EVENTS 10000
 
+/* Indexes of a cluster. */
+#define SR_INDEXES_MAX 64
+/* Maximum size of an index's name. */
+#define SR_INDEX_NAME_BYTES_MAX 64
+/* Maximum size of an index's field path. */
+#define SR_INDEX_FIELD_BYTES_MAX 127
+/* Entries of one record in all indexes. A value has one, and one more for each star in the index's
+ * pattern that a slash follows. */
+#define SR_INDEX_ENTRIES_MAX 256
+/* Indexed strings are ordered by this many bytes. Equality uses all of them. */
+#define SR_INDEX_ORDERED_BYTES 128
+/* The cost of one step that builds or drops an index. */
+#define SR_INDEX_STEP_COST 16384
+/* A page of an index lookup ends once it has this size. */
+#define SR_FIND_PAGE_BYTES ((size_t)1024 * 1024)
+
 /* Prefixes whose reads are audited. */
 #define SR_AUDIT_READS_MAX 64
 /* Maximum size of an audited read prefix. The policy must fit into the first chunk of a

@@ -56,6 +56,9 @@ SR_FINDING_KIND(member_restarting, SR_WARNING,
                 "run `strongroom member wait` before you stop another node");
 SR_FINDING_KIND(standby_lag, SR_WARNING, "check the standby, and the link between the regions");
 SR_FINDING_KIND(too_few_zones, SR_NOTICE, "use three or five voters in at least three zones");
+SR_FINDING_KIND(
+    index_failed, SR_WARNING,
+    "correct the records that `strongroom index list` names, drop the index, and create it again");
 SR_FINDING_KIND(action_pending, SR_NOTICE,
                 "review it with `strongroom pending list`, and confirm or cancel it");
 SR_FINDING_KIND(disk_full, SR_CRITICAL, "free disk space; see docs/operations/space.md");
@@ -246,8 +249,23 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
         char id[NAME_BYTES];
         (void)snprintf(id, sizeof(id), "%" PRIu64, state->pending[i]->id);
         sr_findings_add(findings, &action_pending, id, "pending action %s will %s", id,
-                        state->pending[i]->n_clusters > 0 ? "delete data of another cluster"
-                                                          : "weaken the policy");
+                        state->pending[i]->n_clusters > 0       ? "delete data of another cluster"
+                        : state->pending[i]->drop_index[0] != 0 ? "drop a unique index"
+                                                                : "weaken the policy");
+    }
+}
+
+/* Reports only the first, so that indexes cannot displace other findings. */
+static void check_indexes(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        const char *name = state->indexes[i]->name;
+        if (state->indexes[i]->state == STRONGROOM__V1__INDEX_STATUS__STATE__FAILED) {
+            sr_findings_add(findings, &index_failed, name,
+                            "index %s has failed, and neither finds nor checks records", name);
+            return;
+        }
     }
 }
 
@@ -329,6 +347,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
     check_quorum(node, &view, findings);
     check_members(node, &view, findings);
     check_pending(node, findings);
+    check_indexes(node, findings);
     check_node(node, findings);
     if (view.info.leader != 0 && !view.info.is_detached) {
         sr_backup_findings(node, findings);

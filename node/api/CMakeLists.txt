@@ -14,6 +14,7 @@ strongroom_library(sr_api
         erasure/erasure.c
         failover/failover.c
         history/history.c
+        index/index.c
         kv/kv.c kv/range_stream.c
         lease/keepalive.c lease/lease.c
         lock/lock.c lock/queue.c

@@ -12,6 +12,7 @@
 #include "node/api/erasure/erasure.h"
 #include "node/api/failover/failover.h"
 #include "node/api/history/history.h"
+#include "node/api/index/index.h"
 #include "node/api/kv/kv.h"
 #include "node/api/lease/lease.h"
 #include "node/api/lock/lock.h"
@@ -35,6 +36,7 @@ static const struct api_service *const services[] = {&api_kv_service,
                                                      &api_backup_service,
                                                      &api_encryption_service,
                                                      &api_history_service,
+                                                     &api_index_service,
                                                      &api_failover_service,
                                                      &api_identity_service,
                                                      &api_policy_service,

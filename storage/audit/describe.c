@@ -184,6 +184,16 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
                    ((const Strongroom__V1__AuditReadRequest *)request)->after);
         return;
     }
+    if (request->descriptor == &strongroom__v1__find_request__descriptor) {
+        /* Its value and its bounds must not outlive an erasure. */
+        const Strongroom__V1__FindRequest *find = (const void *)request;
+        add_number(description, "keys_only", find->keys_only != 0);
+        if (find->prefix.len > 0) {
+            sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
+                                     sr_bytes_from(find->prefix));
+        }
+        return;
+    }
     if (sr_audit_keys_of(&description->keys, request)) {
         return;
     }

@@ -65,6 +65,7 @@ enum {
     SR_DOMAIN_ARCHIVE = 9,      /* chunks of an archive */
     SR_DOMAIN_ARCHIVE_KEY = 10, /* keys of archives, wrapped */
     SR_DOMAIN_LEASE = 11,
+    SR_DOMAIN_ENTRIES = 13,        /* entries of indexes */
     SR_DOMAIN_AUDIT = 14,          /* blocks of the audit log */
     SR_DOMAIN_SUBJECT_FILE = 16,   /* the subjects' keys on a node */
     SR_DOMAIN_SUBJECT_OBJECT = 17, /* the same at a target */

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/huge.h"
 #include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/lmdb/record.h"
@@ -82,6 +83,7 @@ static int fill(struct flush *flush, struct sr_err *err)
         SR_TRY(sr_requests_write(store, flush->txn, flush->memtable->dedup, &flush->state.requests,
                                  flush->may_remove, err));
         SR_TRY(sr_leases_write(store, flush->txn, flush->memtable, err));
+        SR_TRY(sr_entries_write(store, flush->txn, flush->memtable, err));
         SR_TRY(sr_shares_write(store, flush->txn, err));
         SR_TRY(sr_subject_files_write(store, flush->txn, flush->state.subjects,
                                       &flush->subject_files, err));

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/siphash.h"
 #include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/lmdb/pages_live.h"
@@ -153,6 +154,14 @@ static int visit_index_row(void *arg, struct sr_bytes key, struct sr_bytes value
     return sr_audit_index_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
 }
 
+static int visit_entry(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    struct batch *batch = arg;
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
+    SR_TRY(visit_any(batch, key, value, err));
+    return sr_entries_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
+}
+
 static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
@@ -199,6 +208,7 @@ static const struct table {
 } tables[] = {
     {"idx", {.compare = compare_names, .entry = visit_header}},
     {"log", {.compare = sr_page_compare_bytes, .entry = visit_chunk}},
+    {"entries", {.compare = compare_names, .entry = visit_entry}},
     {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},

@@ -38,6 +38,7 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
     }
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;
+    store->entries.published = store->entries.applied;
     sr_system_records_publish(store);
     pthread_mutex_unlock(&store->mutex);
 }
@@ -68,7 +69,8 @@ static bool at_limit(const struct sr_store *store)
     const struct sr_memtable *active = store->active;
 
     return entries_of(active) >= store->options.memtable_entries_max ||
-           bytes_of(active) + active->dedup_bytes + active->leases_bytes + active->audit_bytes >=
+           bytes_of(active) + active->dedup_bytes + active->leases_bytes + active->audit_bytes +
+                   active->entry_bytes >=
                store->options.memtable_bytes_max;
 }
 
@@ -107,6 +109,9 @@ bool sr_store_freeze(struct sr_store *store, bool force)
         return false;
     }
     active->state = store->apply;
+    for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
+        active->entry_counts[i] = store->entries.counts[i];
+    }
     sr_system_records_ref(store->system_records, active->system_records);
     store->frozen_index = store->apply.applied_index;
     fresh = sr_memtable_new(store->hash_key);

@@ -113,6 +113,13 @@ struct sr_store {
     _Atomic uint64_t quota_bytes; /* see sr_store_set_quota */
     _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
     _Atomic int64_t request_count;       /* sr_requests_count after the last command */
+    /* Each change of an index entry has a sequence number, from 1 at the open (entries.h). */
+    struct {
+        int64_t applied;          /* apply thread */
+        int64_t published;        /* mutex */
+        _Atomic int64_t flushing; /* like compacting_to: LMDB may have the changes up to here */
+        _Atomic uint64_t counts[SR_ENTRY_COUNTS];
+    } entries;
     struct sr_store_metrics metrics;
 };
 
@@ -186,8 +193,9 @@ struct sr_view {
     struct sr_view *next_idle;
     struct sr_memtable *tables[SR_TABLES]; /* the newest first; NULL: there is none */
     struct sr_state state;
-    int64_t visible; /* later versions are not for this view */
-    MDB_txn *txn;    /* reset while the view is closed */
+    int64_t visible;        /* later versions are not for this view */
+    int64_t entry_sequence; /* likewise, for index entries */
+    MDB_txn *txn;           /* reset while the view is closed */
     MDB_cursor *idx;
     MDB_cursor *log;
     uintptr_t checked_page; /* last idx page checked in txn: address divided by page size */
@@ -199,6 +207,7 @@ struct sr_view {
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher;      /* NULL: none was needed yet */
     struct sr_system_record *dictionaries; /* a reference; NULL: there are none */
+    struct sr_system_record *policy;       /* likewise; it defines the indexes */
     struct sr_decompressor decompressor;
     struct sr_system_record *erasure; /* a reference, for hidden.h; NULL: no subject is hidden */
     struct sr_read_guard *guard;      /* optional (hidden.h) */

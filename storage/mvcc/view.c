@@ -11,7 +11,8 @@
  *
  * Compaction may also have removed versions between the two steps, up to a compact revision later
  * than this view's. Then the view may lack versions, so it is opened again. The flush thread
- * announces how far it compacts before it commits.
+ * announces how far it compacts before it commits. The same holds for index entries, of which LMDB
+ * has only one version.
  */
 #include "storage/mvcc/view.h"
 
@@ -118,6 +119,8 @@ static void acquire_tables(struct sr_view *view, bool writer)
     }
     view->dictionaries = sr_system_record_ref(store->published_records[SR_SYSTEM_DICTIONARIES]);
     view->state = store->published;
+    view->policy = sr_system_record_ref(store->published_records[SR_SYSTEM_POLICY]);
+    view->entry_sequence = writer ? INT64_MAX : store->entries.published;
     struct sr_system_record *erasure = store->published_records[SR_SYSTEM_ERASURE];
     view->erasure =
         erasure != NULL && erasure->hidden != NULL ? sr_system_record_ref(erasure) : NULL;
@@ -140,6 +143,8 @@ static void release_tables(struct sr_view *view)
     view->guard = NULL;
     sr_system_record_unref(view->dictionaries);
     view->dictionaries = NULL;
+    sr_system_record_unref(view->policy);
+    view->policy = NULL;
 }
 
 int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
@@ -156,7 +161,8 @@ int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
             return status;
         }
         view->open_status = SR_OK;
-        if (atomic_load(&store->compacting_to) <= view->state.compact_revision) {
+        if (atomic_load(&store->compacting_to) <= view->state.compact_revision &&
+            atomic_load(&store->entries.flushing) <= view->entry_sequence) {
             return SR_OK;
         }
         sr_view_end(view);

@@ -20,6 +20,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/state/index/build.h"
 #include "storage/state/state.h"
 
 /* The size of a transaction, and thus the most work that a crash can lose. */
@@ -559,5 +560,9 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
     writer->failed = status != SR_OK;
     SR_TRY_PREFIX(status, err, "stage snapshot");
+    status = sr_indexes_rebuild(writer->store, false, writer->options.throttle, writer->options.arg,
+                                err);
+    writer->failed = status != SR_OK && status != SR_NO_SPACE;
+    SR_TRY_PREFIX(status, err, "stage snapshot: build indexes");
     return SR_OK;
 }

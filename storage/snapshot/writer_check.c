@@ -54,7 +54,7 @@ static int check_fully(struct sr_store *store, struct sr_err *err)
     MDB_txn *txn = NULL;
 
     const char *path = SR_PATH(store->dir, SR_FILE_DATABASE);
-    SR_TRY(sr_pages_check(path, "idx", &is_empty, err));
+    SR_TRY(sr_pages_check(path, &is_empty, err));
     store->lmdb.fully_checked = true; /* views do not read it */
     sr_lmdb_enter(&store->lmdb);
     int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);

@@ -7,6 +7,7 @@ strongroom_library(sr_state
         lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c open.c system_records.c kv/range.c
         kv/range_sort.c kv/response.c kv/revision.c history/author.c history/time_search.c
         history/versions.c usage.c auth/sessions_command.c
+        index/build.c index/extract.c index/find.c index/update.c
         kv/cost.c kv/txn.c kv/txn_path.c kv/txn_read.c auth/users_command.c auth/users_lists.c
         auth/users_narrow.c auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
         erasure/grace_period.c erasure/sweep.c erasure/key_copies.c

@@ -17,6 +17,7 @@
 #include "storage/state/cluster/promotion.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/erasure/subject_result.h"
+#include "storage/state/index/update.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/kv/txn.h"
@@ -48,8 +49,15 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
         return SR_OK;
     }
     SR_TRY(sr_cost_put(change->cost, request, err));
-    *ret_error = sr_cost_error(change->cost);
-    return *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err) : SR_OK;
+    SR_AUTO(sr_index_plan_close) struct sr_index_plan indexes = {.change = change};
+    struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
+    sr_index_plan_put(&indexes, request, sr_plain_sizes_next(&sizes, request));
+    SR_TRY(sr_index_plan_check(&indexes, ret_error, err));
+    if (*ret_error != SR_API_NONE) {
+        return SR_OK;
+    }
+    SR_TRY(sr_change_put(change, request, reply, err));
+    return sr_index_plan_commit(&indexes, err);
 }
 
 static int apply_delete(struct sr_change *change, const Etcdserverpb__DeleteRangeRequest *request,

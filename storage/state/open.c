@@ -8,6 +8,7 @@
 #include "proto/level.h"
 #include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/index_check.h"
 #include "storage/mvcc/shares/shares.h"
@@ -67,6 +68,7 @@ static int load(struct sr_store *store, struct sr_err *err)
     store->published = store->durable;
     store->active->after = store->durable.revision;
     SR_TRY(sr_requests_load(store, txn, &store->decryptor, err));
+    SR_TRY(sr_entries_load(store, txn, err));
     SR_TRY(sr_leases_load(store, txn, err));
     store->request_count = (int64_t)sr_requests_count(store);
     return sr_shares_load(store, txn, err);

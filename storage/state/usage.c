@@ -23,9 +23,9 @@ static const Strongroom__V1__AuditEvent *event_of(const Strongroom__Command *com
 static const char *identity_of(const Strongroom__Command *command)
 {
     const Strongroom__V1__AuditEvent *event = event_of(command);
-    const char *user = command->user != NULL                  ? command->user->user
-                       : event != NULL && event->keys.len > 0 ? event->user
-                                                              : NULL;
+    bool is_read =
+        event != NULL && (event->keys.len > 0 || strcmp(event->operation, "index.find") == 0);
+    const char *user = command->user != NULL ? command->user->user : is_read ? event->user : NULL;
     return user == NULL ? "" : user[0] != 0 ? user : command->actor;
 }
 

@@ -76,3 +76,7 @@ target_link_options(fuzz_manifest PRIVATE -fsanitize=fuzzer)
 add_executable(fuzz_client fuzz_client.c)
 target_link_libraries(fuzz_client PRIVATE strongroom_parts)
 target_link_options(fuzz_client PRIVATE -fsanitize=fuzzer)
+
+add_executable(fuzz_index fuzz_index.c)
+target_link_libraries(fuzz_index PRIVATE sr_state)
+target_link_options(fuzz_index PRIVATE -fsanitize=fuzzer)

@@ -125,7 +125,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     scratch_write("state/data.mdb", file.data, file.size);
     scratch_path("state/data.mdb", path);
-    int status = sr_pages_check(path, "idx", &empty, &err);
+    int status = sr_pages_check(path, &empty, &err);
     sr_check(!empty || file.size == 0);
     if (status == SR_OK && !is_change && !empty) {
         (void)sr_pages_check_table(path, "idx", &visitor, &err);

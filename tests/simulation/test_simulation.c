@@ -70,6 +70,7 @@ static void runs_are_not_idle(void **state)
         sum.late_renewals += one.late_renewals;
         sum.locks.acquired += one.locks.acquired;
         sum.locks.retried += one.locks.retried;
+        sum.indexed += one.indexed;
         sum.audited += one.audited;
         sum.rollback_timeouts += one.rollback_timeouts;
         sum.aimed += one.aimed;
@@ -98,6 +99,7 @@ static void runs_are_not_idle(void **state)
     assert_true(sum.late_renewals > 10);
     assert_true(sum.locks.acquired > 50);
     assert_true(sum.locks.retried > 50);
+    assert_true(sum.indexed > 500);
     assert_true(sum.audited > 500);
     assert_true(sum.rollback_timeouts > 0);
     assert_true(sum.aimed > 10);

@@ -87,6 +87,7 @@ static uint64_t workloads_next(struct world *world)
     world_earlier(&next, locks_next(world));
     world_earlier(&next, watchers_next(world));
     world_earlier(&next, audit_next(world));
+    world_earlier(&next, indexes_next(world));
     world_earlier(&next, leases_next(world));
     world_earlier(&next, users_next(world));
     return next;
@@ -98,6 +99,7 @@ static void workloads_step(struct world *world)
     clients_step(world);
     locks_step(world);
     audit_step(world);
+    indexes_step(world);
     leases_step(world);
     users_step(world);
     watchers_step(world);
@@ -374,6 +376,7 @@ static void summarize(const struct world *world, struct world_summary *ret)
         .aimed = world->faults.aimed,
         .preemptions = world->preemptions,
         .late_renewals = world->leases.renewed_late,
+        .indexed = world->indexed,
         .audited = world->audit.checked,
         .locks = world->locks.counts,
         .snapshots = world->snapshots,

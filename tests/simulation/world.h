@@ -40,6 +40,7 @@
 #include "tests/simulation/network.h"
 #include "tests/simulation/rpc.h"
 #include "tests/simulation/workload/clients.h"
+#include "tests/simulation/workload/indexes.h"
 #include "tests/simulation/workload/leases.h"
 #include "tests/simulation/workload/locks.h"
 #include "tests/simulation/workload/users.h"
@@ -107,6 +108,8 @@ struct world {
     struct leases leases;
     struct locks locks;
     struct audit audit;
+    uint64_t indexes_at_ns;
+    uint64_t indexed;
     struct model model;
     struct watchers watchers;
     struct users users;
@@ -156,6 +159,7 @@ struct world_summary {
     uint64_t late_renewals;
     uint64_t leases;  /* that ended */
     uint64_t audited; /* operations with an entry, on each member */
+    uint64_t indexed; /* records that were compared with an index */
     struct lock_counts locks;
     struct watch_counts watched;
     struct user_counts calls;

@@ -189,6 +189,7 @@ static bool accesses_keys(const ProtobufCMessage *message)
 {
     return message->descriptor == &etcdserverpb__range_request__descriptor ||
            message->descriptor == &strongroom__v1__history_request__descriptor ||
+           message->descriptor == &strongroom__v1__find_request__descriptor ||
            message->descriptor == &etcdserverpb__put_request__descriptor ||
            message->descriptor == &etcdserverpb__delete_range_request__descriptor ||
            message->descriptor == &etcdserverpb__txn_request__descriptor ||

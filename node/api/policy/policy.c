@@ -46,7 +46,8 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     }
 }
 
-static void propose(struct sr_api *api, struct sr_call *call, Strongroom__V1__PolicyChange change)
+void api_policy_propose(struct sr_api *api, struct sr_call *call,
+                        Strongroom__V1__PolicyChange change)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];
     SR_AUTO_WIPE(random);
@@ -66,7 +67,7 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     int status = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err);
     sr_policy_close(&policy);
     if (status == SR_OK) {
-        propose(api, call, change);
+        api_policy_propose(api, call, change);
     } else {
         char text[SR_ERR_TEXT_MAX + 16];
         (void)snprintf(text, sizeof(text), "strongroom: %s", err.text);
@@ -83,7 +84,7 @@ static void decide(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
     if (strlen(change.confirm->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
         sr_call_fail_api(call, SR_API_ERASURE_REASON);
     } else {
-        propose(api, call, change);
+        api_policy_propose(api, call, change);
     }
 }
 
@@ -104,7 +105,7 @@ static void handle_add_dictionary(struct sr_api *api, struct sr_call *call,
     Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(
         ADD_DICTIONARY, add_dictionary, (Strongroom__V1__AddDictionaryRequest *)message);
     if (sr_dictionary_is_usable(sr_bytes_from(change.add_dictionary->content))) {
-        propose(api, call, change);
+        api_policy_propose(api, call, change);
     } else {
         sr_call_fail_api(call, SR_API_DICTIONARY_INVALID);
     }
@@ -113,9 +114,9 @@ static void handle_add_dictionary(struct sr_api *api, struct sr_call *call,
 static void handle_remove_dictionary(struct sr_api *api, struct sr_call *call,
                                      ProtobufCMessage *message)
 {
-    propose(api, call,
-            SR_POLICY_CHANGE(REMOVE_DICTIONARY, remove_dictionary,
-                             (Strongroom__V1__RemoveDictionaryRequest *)message));
+    api_policy_propose(api, call,
+                       SR_POLICY_CHANGE(REMOVE_DICTIONARY, remove_dictionary,
+                                        (Strongroom__V1__RemoveDictionaryRequest *)message));
 }
 
 static const struct api_method methods[] = {

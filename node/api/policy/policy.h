@@ -9,4 +9,8 @@
 
 extern const struct api_service api_policy_service;
 
+/* Proposes @change, and responds to @call with its result. */
+void api_policy_propose(struct sr_api *api, struct sr_call *call,
+                        Strongroom__V1__PolicyChange change);
+
 #endif

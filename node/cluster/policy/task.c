@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes the initial policy, the time that has elapsed, and revocations. A failed proposal is
- * retried in the next round.
+ * Proposes the initial policy, the time that has elapsed, steps of indexes, and revocations. A
+ * failed proposal is retried in the next round.
  */
 #include "node/cluster/policy/task.h"
 
@@ -13,6 +13,7 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/index/build.h"
 #include "storage/state/policy/policy_state.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -21,6 +22,8 @@
 /* The most that one round counts. A longer one may have waited for a stalled cluster. */
 #define ROUND_MS_MAX    2000
 #define NOTHING_PENDING UINT64_MAX
+/* How long one round builds or drops indexes. The pause between rounds is left to clients. */
+#define INDEX_ROUND_MS 500
 
 static enum sr_api_error propose(struct sr_proposer *proposer, const char *node_name,
                                  Strongroom__V1__PolicyChange change)
@@ -85,6 +88,22 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
     task->last_round_ms = sr_clock_monotonic_ms();
 }
 
+static void advance_indexes(const struct sr_controller_loop_options *node)
+{
+    uint64_t until_ms = sr_clock_monotonic_ms() + INDEX_ROUND_MS;
+    while (sr_clock_monotonic_ms() < until_ms) {
+        SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+        bool has_space = sr_store_has_space(node->store) &&
+                         (sr_store_alarms(node->store) & SR_ALARM_NO_PUTS) == 0;
+        if (sr_index_unfinished(state, has_space) == NULL ||
+            propose(node->proposer, node->config->name,
+                    SR_POLICY_CHANGE(ADVANCE_INDEX, advance_index, SR_INDEX_STEP_COST)) !=
+                SR_API_NONE) {
+            return;
+        }
+    }
+}
+
 void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
 {
     struct sr_consensus_info info;
@@ -98,6 +117,7 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
         init(node);
     } else {
         count_time(task, node, &info, next_due_ms(node->store, state));
+        advance_indexes(node);
     }
 }
 

@@ -18,6 +18,7 @@
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
+#include "storage/state/index/build.h"
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -390,6 +391,14 @@ static int complete_state(struct sr_staged *staged, struct sr_err *err)
     return finish_state(staged, err);
 }
 
+static bool may_proceed(void *arg, size_t bytes)
+{
+    const struct sr_staged_options *options = arg;
+    return (options->stopping == NULL || !atomic_load(options->stopping)) &&
+           (options->writer.throttle == NULL ||
+            options->writer.throttle(options->writer.arg, bytes));
+}
+
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)
 {
     if (staged->phase == SR_STAGED_FAILED || staged->writer->store == NULL) {
@@ -407,6 +416,9 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
         SR_TRY_PREFIX(check_leases(staged->writer->store, err), err, "stage an archive");
     }
     SR_TRY_PREFIX(sr_staged_import_subjects(staged, err), err, "stage an archive");
+    SR_TRY_PREFIX(
+        sr_indexes_rebuild(staged->writer->store, true, may_proceed, &staged->options, err), err,
+        "stage an archive: build indexes");
     fill_result(staged, ret);
     return SR_OK;
 }

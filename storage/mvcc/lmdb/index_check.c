@@ -77,6 +77,9 @@ static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *pa
 
     sr_decryptor_init(&index.decryptor, lmdb);
     SR_TRY(sr_pages_check_table(path, "idx", &visitor, err));
+    visitor.entry = NULL;
+    SR_TRY(sr_pages_check_table(path, "entries", &visitor, err));
+    SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, err));
     SR_TRY(add_unindexed(&index, err));
     if (index.sum != lmdb->digests.sums[SR_DIGEST_LOG]) {
         return sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");

@@ -153,6 +153,12 @@ static int open_idx(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct s
     if (status == 0) {
         status = mdb_set_compare(txn, lmdb->idx, idx_compare);
     }
+    if (status == 0) {
+        status = mdb_dbi_open(txn, "entries", flags, &lmdb->entries);
+    }
+    if (status == 0) {
+        status = mdb_set_compare(txn, lmdb->entries, idx_compare);
+    }
     sr_lmdb_enter(lmdb);
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "open index", err);
 }
@@ -306,7 +312,7 @@ static int check_pages(const struct sr_store_options *options, bool *ret_fully_c
                           major, minor);
     }
     const char *path = SR_PATH(options->dir, SR_FILE_DATABASE);
-    return sr_pages_check_start(path, "idx", options->check_bytes_max, ret_fully_checked, err);
+    return sr_pages_check_start(path, options->check_bytes_max, ret_fully_checked, err);
 }
 
 int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,

@@ -9,6 +9,7 @@
  *             ~revision u64             also the links of long keys (links.h)
  *    log      revision u64, sub u32,    encrypted name, header, and value, split into chunks that
  *             chunk u16                 fill the pages; new events are only appended
+ *    entries  see entries.h
  *    request  see request_ids.h
  *    audit    see audit_table.h
  *    audit_index  see audit_index.h
@@ -61,6 +62,7 @@ struct sr_lmdb {
     MDB_dbi idx;
     MDB_dbi log;
     MDB_dbi request;
+    MDB_dbi entries;
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
     MDB_dbi audit; /* this and the next only if has_audit */

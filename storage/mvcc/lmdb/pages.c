@@ -22,7 +22,6 @@ int sr_page_compare_bytes(void *arg, struct sr_bytes a, struct sr_bytes b)
 
 struct tables {
     struct sr_page_file *file;
-    const char *unordered;    /* check all tables, except for the order of this one */
     const char *wanted;       /* or find this one */
     struct sr_page_tree tree; /* found */
     bool found;
@@ -39,11 +38,16 @@ static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes valu
     return SR_AGAIN;
 }
 
+static bool has_encrypted_names(const char *name)
+{
+    return strcmp(name, "idx") == 0 || strcmp(name, "entries") == 0;
+}
+
 /* The other tables are bounded, and startup loads them anyway. `attached` grows too, but its
  * readers would not notice a hidden row. */
 static bool grows_with_data(const char *name)
 {
-    return strcmp(name, "idx") == 0 || strcmp(name, "log") == 0;
+    return has_encrypted_names(name) || strcmp(name, "log") == 0;
 }
 
 /* Whether this table is needed to decrypt any value. */
@@ -58,8 +62,7 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
     static const struct sr_pages_visitor ordered = {.compare = sr_page_compare_bytes};
     static const struct sr_pages_visitor in_any_order = {0};
     static const struct sr_pages_visitor first_leaf = {.entry = stop_immediately};
-    const char *name = tables->wanted != NULL ? tables->wanted : tables->unordered;
-    bool same = sr_bytes_equal(key, sr_bytes_of(name));
+    bool same = tables->wanted != NULL && sr_bytes_equal(key, sr_bytes_of(tables->wanted));
     struct sr_page_tree tree;
     char text[32];
 
@@ -77,7 +80,8 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
         return status == SR_AGAIN ? SR_OK : status;
     }
     if (tables->wanted == NULL || (!same && is_basic(text))) {
-        return sr_page_tree_walk(tables->file, &tree, same ? &in_any_order : &ordered, text, err);
+        return sr_page_tree_walk(tables->file, &tree,
+                                 has_encrypted_names(text) ? &in_any_order : &ordered, text, err);
     }
     if (same) {
         tables->tree = tree;
@@ -156,10 +160,10 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
     return check_free(file, err);
 }
 
-int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err)
+int sr_pages_check(const char *path, bool *ret_empty, struct sr_err *err)
 {
     SR_AUTO(sr_page_file_close) struct sr_page_file file = {.fd = -1};
-    struct tables tables = {.file = &file, .unordered = unordered};
+    struct tables tables = {.file = &file};
     SR_TRY_PREFIX(sr_page_file_open(&file, path, ret_empty, err), err, "%s", path);
 
     if (!*ret_empty) {
@@ -169,11 +173,11 @@ int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, str
     return SR_OK;
 }
 
-int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
-                         bool *ret_fully_checked, struct sr_err *err)
+int sr_pages_check_start(const char *path, uint64_t bytes_max, bool *ret_fully_checked,
+                         struct sr_err *err)
 {
     SR_AUTO(sr_page_file_close) struct sr_page_file file = {.fd = -1};
-    struct tables tables = {.file = &file, .unordered = unordered, .quick = true};
+    struct tables tables = {.file = &file, .quick = true};
     bool empty = false;
     SR_TRY_PREFIX(sr_page_file_open(&file, path, &empty, err), err, "%s", path);
 
@@ -184,7 +188,7 @@ int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes
         /* The file appears truncated. A full check confirms it. */
         *ret_fully_checked = !sr_page_file_end_is_marked(&file);
     }
-    return *ret_fully_checked ? sr_pages_check(path, unordered, &empty, err) : SR_OK;
+    return *ret_fully_checked ? sr_pages_check(path, &empty, err) : SR_OK;
 }
 
 int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,

@@ -34,15 +34,15 @@ struct sr_pages_visitor {
     struct sr_bytes from; /* start at the first key >= this; empty: at the first key */
 };
 
-/* Check the file @path. The order of table @unordered is not checked, as its comparator is not
+/* Check the file @path. The order of encrypted names is not checked, as their comparator is not
  * known yet. A missing or empty file is fine (@ret_empty). SR_CORRUPT, SR_FORMAT (not what LMDB 0.9
  * writes here), SR_IO. */
-int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err);
+int sr_pages_check(const char *path, bool *ret_empty, struct sr_err *err);
 /* The same if @bytes_max is 0 or the file is no larger. Otherwise the tables that grow with the
  * data are checked only from the root to the first leaf. @ret_fully_checked reports which was
  * done. */
-int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
-                         bool *ret_fully_checked, struct sr_err *err);
+int sr_pages_check_start(const char *path, uint64_t bytes_max, bool *ret_fully_checked,
+                         struct sr_err *err);
 /* Check table @name, whose keys are ordered as bytes, from the key @from to its end. */
 int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,
                         struct sr_err *err);

@@ -27,7 +27,7 @@ uint64_t sr_table_digest_link(const struct sr_table_digests *digests, MDB_val ke
     return hash_bytes(digests, key.mv_data, key.mv_size);
 }
 
-static uint64_t hash_meta_row(const struct sr_table_digests *digests, MDB_val key, MDB_val value)
+static uint64_t hash_with_tag(const struct sr_table_digests *digests, MDB_val key, MDB_val value)
 {
     if (sr_bytes_equal((struct sr_bytes){key.mv_data, key.mv_size}, sr_bytes_of("state"))) {
         return 0;
@@ -43,8 +43,8 @@ static uint64_t hash_row(const struct sr_table_digests *digests, enum sr_digest_
                          MDB_val key, MDB_val value)
 {
     const uint8_t *bytes = key.mv_data;
-    if (table == SR_DIGEST_META) {
-        return hash_meta_row(digests, key, value);
+    if (table == SR_DIGEST_META || table == SR_DIGEST_ENTRIES) {
+        return hash_with_tag(digests, key, value);
     }
     /* The first chunk of a record determines the size of those that follow. */
     if (table == SR_DIGEST_LOG && key.mv_size == SR_LOG_KEY_BYTES &&
@@ -67,18 +67,30 @@ int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table t
     return mdb_put(txn, dbi, &key, &value, 0);
 }
 
+int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_table table,
+                           MDB_txn *txn, MDB_dbi dbi, MDB_val key)
+{
+    MDB_val value = {0};
+    int code = mdb_get(txn, dbi, &key, &value);
+    if (code != 0) {
+        return code;
+    }
+    digests->sums[table] -= hash_row(digests, table, key, value);
+    return mdb_del(txn, dbi, &key, NULL);
+}
+
 void sr_table_digest_remove(struct sr_table_digests *digests, enum sr_digest_table table,
                             MDB_val key)
 {
-    sr_check(table != SR_DIGEST_META);
+    sr_check(table != SR_DIGEST_META && table != SR_DIGEST_ENTRIES);
     digests->sums[table] -= hash_row(digests, table, key, (MDB_val){0});
 }
 
 int sr_table_digest_verify(const struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, struct sr_err *err)
 {
-    static const char *const names[SR_DIGEST_TABLES] = {"meta", "log", "lease", "attached",
-                                                        "request"};
+    static const char *const names[SR_DIGEST_TABLES] = {"meta",     "log",     "lease",
+                                                        "attached", "request", "entries"};
     MDB_cursor *cursor = NULL;
     MDB_val key = {0};
     MDB_val value = {0};

@@ -10,6 +10,7 @@
  *
  *   table                     the hash of a row covers
  *   meta                      its name and its authentication tag; `state` itself is left out
+ *   entries                   its key and its authentication tag
  *   log                       the revision and subrevision of its first chunk
  *   lease, attached, request  its key, which determines the value
  *   idx                       only for links (links.h): its key. They are also counted
@@ -32,6 +33,7 @@ enum sr_digest_table {
     SR_DIGEST_LEASE,
     SR_DIGEST_ATTACHED,
     SR_DIGEST_REQUEST,
+    SR_DIGEST_ENTRIES,
     SR_DIGEST_LINKS,
     SR_DIGEST_LINK_COUNT, /* each link adds 1 */
     SR_DIGEST_TABLES
@@ -53,7 +55,10 @@ uint64_t sr_table_digest_link(const struct sr_table_digests *digests, MDB_val ke
  * transaction is aborted, the caller must restore @digests. */
 int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table table, MDB_txn *txn,
                         MDB_dbi dbi, MDB_val key, MDB_val value);
-/* Update @digests for the deletion of the row @key from @table, which is not `meta`. */
+/* The same for deleting a row. */
+int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_table table,
+                           MDB_txn *txn, MDB_dbi dbi, MDB_val key);
+/* Update @digests for the deletion of the row @key from @table, if the hash covers only the key. */
 void sr_table_digest_remove(struct sr_table_digests *digests, enum sr_digest_table table,
                             MDB_val key);
 

@@ -333,6 +333,26 @@ const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *curs
     return entry;
 }
 
+const struct sr_memtable_entry *sr_memtable_before(const struct sr_memtable *memtable,
+                                                   struct sr_bytes key, int64_t revision)
+{
+    for (;;) {
+        pthread_mutex_lock(&memtable->index->tree_mutex);
+        const struct sr_memtable_node *node = memtable->index->root;
+        while (node != NULL && !node->is_leaf) {
+            node = node->children[rank_of(node, key, false) - 1];
+        }
+        size_t below = node == NULL ? 0 : rank_of(node, key, false);
+        const struct sr_memtable_slot *slot = below > 0 ? node->keys[below - 1] : NULL;
+        pthread_mutex_unlock(&memtable->index->tree_mutex);
+        const struct sr_memtable_entry *entry = slot_at(slot, revision);
+        if (slot == NULL || entry != NULL) {
+            return entry;
+        }
+        key = slot_key(slot);
+    }
+}
+
 /* ---- The memtable ---- */
 
 #define PREFETCH_KEYS_MAX 16
@@ -371,6 +391,7 @@ void sr_memtable_unref(struct sr_memtable *memtable)
         atomic_fetch_sub_explicit(&memtable->references, 1, memory_order_acq_rel) != 1) {
         return;
     }
+    sr_memtable_unref(memtable->entry_rows);
     sr_plain_close(&memtable->index->arena);
     sr_plain_close(&memtable->index->values);
     sr_plain_close(&memtable->audit_arena);

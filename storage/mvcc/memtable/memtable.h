@@ -44,6 +44,8 @@ struct sr_lease_change; /* storage/mvcc/lease/lease_table.h */
 struct sr_memtable_index;
 struct sr_memtable_slot;
 
+#define SR_ENTRY_COUNTS ((size_t)2 * SR_INDEXES_MAX)
+
 struct sr_memtable {
     atomic_uint references;
     struct sr_memtable_index *index;
@@ -70,6 +72,12 @@ struct sr_memtable {
     struct sr_audit_row *audit_last;
     struct sr_plain_arena audit_arena;
     size_t audit_bytes; /* counted likewise */
+
+    /* Index entries and their lists (entries.h), with sequence numbers as their revisions. */
+    _Atomic(struct sr_memtable *) entry_rows; /* owned; NULL: there are none */
+    int64_t entry_sequence;                   /* of the last one */
+    size_t entry_bytes;                       /* counted likewise */
+    uint64_t entry_counts[SR_ENTRY_COUNTS];   /* set by the freeze */
 
     /* Estimates of what a flush will add to the database (storage/state/usage.h). */
     size_t version_bytes; /* apply thread */
@@ -136,6 +144,9 @@ void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtabl
  * NULL: there is none. */
 const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *cursor,
                                                  int64_t revision);
+/* The same for the last such key before @key, which is not empty. */
+const struct sr_memtable_entry *sr_memtable_before(const struct sr_memtable *memtable,
+                                                   struct sr_bytes key, int64_t revision);
 /* The first entry at or after (@revision, @sub), in that order. NULL: there is none yet. It is
  * found quickly if it is one of the last. */
 const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtable,

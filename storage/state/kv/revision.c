@@ -14,6 +14,7 @@
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/erasure/subject_command.h"
+#include "storage/state/index/update.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
 
@@ -195,14 +196,15 @@ static int batch_collect(struct batch *batch, struct sr_change *change,
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-static void add_tombstone(struct sr_change *change, struct sr_bytes key,
-                          const struct sr_version *old)
+static int add_tombstone(struct sr_change *change, struct sr_bytes key,
+                         const struct sr_version *old, struct sr_err *err)
 {
     add_event(change, key, (struct sr_bytes){NULL, 0}, (struct sr_version){.tombstone = true},
               old->lease);
     note_obsolete(change, key, old->value_size);
     note_obsolete(change, key, 0); /* the tombstone */
     sr_count(&change->store->metrics.deletes, 1);
+    return sr_index_remove(change, key, err);
 }
 
 static int delete_one(struct sr_change *change, struct sr_bytes key,
@@ -213,8 +215,7 @@ static int delete_one(struct sr_change *change, struct sr_bytes key,
         SR_TRY(reply_previous(change, SR_RESPONSE_BYTES(DELETE_RESPONSE_PREV_KVS), key, version,
                               reply, err));
     }
-    add_tombstone(change, key, version);
-    return SR_OK;
+    return add_tombstone(change, key, version, err);
 }
 
 int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
@@ -224,7 +225,7 @@ int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys,
         sr_check(i == 0 || sr_bytes_compare(keys[i - 1], keys[i]) < 0);
         struct sr_version old;
         SR_TRY(sr_view_get_any(change->view, keys[i], INT64_MAX, &old, err));
-        add_tombstone(change, keys[i], &old);
+        SR_TRY(add_tombstone(change, keys[i], &old, err));
         if (change->touched != NULL) {
             sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys[i], (struct sr_bytes){0});
         }

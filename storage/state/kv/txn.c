@@ -17,6 +17,7 @@
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/index/update.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/kv/txn_path.h"
@@ -29,6 +30,7 @@ struct run {
     struct sr_change *change;
     struct sr_reply *reply;
     struct sr_txn_path path;
+    struct sr_index_plan indexes;
 };
 
 static int check_put(struct run *run, const Etcdserverpb__PutRequest *put,
@@ -85,7 +87,7 @@ static int check_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
     return SR_OK;
 }
 
-/* Charges the operations on the path. */
+/* Charges the operations on the path, and plans their index entries. */
 static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
                       struct sr_plain_sizes *sizes, struct sr_err *err)
 {
@@ -102,11 +104,13 @@ static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
             size_t size = sr_plain_sizes_next(sizes, put);
             SR_TRY(sr_cost_put(cost, put, err));
             sr_cost_note_put(cost, sr_bytes_from(put->key), size > 0 ? size : put->value.len);
+            sr_index_plan_put(&run->indexes, put, (uint32_t)size);
         } else {
             const Etcdserverpb__DeleteRangeRequest *request = op->request_delete_range;
             const struct sr_interval keys = {sr_bytes_from(request->key),
                                              sr_bytes_from(request->range_end)};
             SR_TRY(sr_cost_delete(cost, &keys, request->prev_kv, err));
+            sr_index_plan_delete(&run->indexes, &keys);
         }
     }
     return SR_OK;
@@ -233,12 +237,14 @@ static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct 
 static void run_close(struct run *run)
 {
     sr_txn_path_close(&run->path);
+    sr_index_plan_close(&run->indexes);
 }
 
 int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *request,
                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
-    SR_AUTO(run_close) struct run run = {.change = change, .reply = reply};
+    SR_AUTO(run_close)
+    struct run run = {.change = change, .reply = reply, .indexes = {.change = change}};
     int status = sr_txn_path_decide(&run.path, request, change->view, change->read_revision,
                                     &change->cost->work, err);
     enum sr_api_error error = sr_cost_error(change->cost);
@@ -259,11 +265,12 @@ int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *req
         struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
         run.path.offset = 0;
         SR_TRY(charge_all(&run, request, &sizes, err));
-        error = sr_cost_error(change->cost);
+        SR_TRY(sr_index_plan_check(&run.indexes, &error, err));
     }
     if (error == SR_API_NONE) {
         run.path.offset = 0;
         SR_TRY(execute(&run, request, err));
+        SR_TRY(sr_index_plan_commit(&run.indexes, err));
     }
     if (error == SR_API_NONE && change->touched != NULL) {
         struct sr_reader path = sr_reader_of(run.path.taken.data, run.path.taken.size);

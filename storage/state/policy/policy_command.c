@@ -19,11 +19,12 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/backup/catalog.h"
 #include "storage/state/backup/related.h"
+#include "storage/state/index/build.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_effects.h"
 
-/* In PolicyChangeResponse. BackupAdoptResponse has the same pending_id. */
+/* In PolicyChangeResponse. BackupAdoptResponse and IndexChangeResponse have the same pending_id. */
 enum {
     RESPONSE_VERSION = 2,
     RESPONSE_PENDING_ID = 3,
@@ -42,6 +43,7 @@ struct step {
     Strongroom__V1__PolicyState next;
     Strongroom__V1__PendingAction *pending[SR_PENDING_ACTIONS_MAX];
     Strongroom__V1__PendingAction added;
+    struct sr_index_editor *indexes;
     uint64_t *revoked;       /* owned; NULL unless the command adds revocations */
     struct sr_policy policy; /* the one that is requested or carried out, and its settings */
     struct sr_policy_settings settings;
@@ -92,6 +94,9 @@ static void describe_action(const struct step *step, const char *operation,
     struct sr_audit_description *description = name_entry(step, operation);
     sr_audit_detail(description, "action", "%" PRIu64, action->id);
     sr_audit_detail_text(description, "requester", action->requester);
+    if (action->drop_index[0] != 0) {
+        sr_audit_detail_text(description, "drop_index", action->drop_index);
+    }
     for (size_t i = 0; i < action->n_clusters; i++) {
         sr_audit_detail(description, "adopt", "%016" PRIx64, action->clusters[i]);
     }
@@ -212,6 +217,10 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
 {
     remove_action(step, action);
     describe_action(step, operation, action);
+    if (action->drop_index[0] != 0) {
+        step->error = sr_index_drop(step->indexes, action->drop_index);
+        return SR_OK;
+    }
     if (action->n_clusters > 0) {
         Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
         adopt.cluster_id = action->clusters;
@@ -508,6 +517,54 @@ static int apply_adoption(struct step *step, Strongroom__BackupAdopt adopt)
     return status;
 }
 
+/* Duplicates that are written without a unique index stay, so dropping one waits. */
+static void drop_index(struct step *step, char *name)
+{
+    const Strongroom__V1__IndexStatus *index = sr_index_named(&step->next, name);
+    const Strongroom__V1__PendingAction *earlier = NULL;
+    for (size_t i = 0; index != NULL && i < step->next.n_pending; i++) {
+        earlier = strcmp(step->pending[i]->drop_index, name) == 0 ? step->pending[i] : earlier;
+    }
+    sr_audit_detail_text(name_entry(step, "index.drop"), "name", name);
+    if (index == NULL || !index->unique || step->current->erasure.grace_period_ms == 0 ||
+        index->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
+        remove_action(step, earlier);
+        step->error = sr_index_drop(step->indexes, name);
+    } else if (earlier != NULL) {
+        step->pending_id = earlier->id;
+        describe_action(step, "pending.request", earlier);
+    } else if (add_action(step) != NULL) {
+        step->added.drop_index = name;
+        describe_action(step, "pending.request", &step->added);
+    }
+}
+
+static bool is_index_change(const Strongroom__V1__PolicyChange *change)
+{
+    return change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CREATE_INDEX ||
+           change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DROP_INDEX ||
+           change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADVANCE_INDEX;
+}
+
+/* A request includes a short first step, which completes it if there are few records. */
+static int change_index(struct step *step, const Strongroom__V1__PolicyChange *change)
+{
+    size_t cost = SR_INDEX_STEP_COST / 64;
+    if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CREATE_INDEX) {
+        sr_audit_describe(name_entry(step, "index.create"), &change->create_index->base);
+        step->error = sr_index_create(step->indexes, change->create_index);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DROP_INDEX) {
+        drop_index(step, change->drop_index->name);
+    } else {
+        cost =
+            change->advance_index < SR_INDEX_STEP_COST ? change->advance_index : SR_INDEX_STEP_COST;
+        step->store->apply_context->audit.skip_entry = true;
+    }
+    sr_work_spend(&step->change->cost->work, SR_INDEX_STEP_COST);
+    step->error = step->error != SR_API_NONE ? step->error : sr_cost_error(step->change->cost);
+    return step->error == SR_API_NONE ? sr_index_advance(step->indexes, cost, step->err) : SR_OK;
+}
+
 static int dispatch(struct step *step)
 {
     if (step->command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP) {
@@ -531,6 +588,8 @@ static int dispatch(struct step *step)
         return remove_dictionary(step, change->remove_dictionary);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE) {
         apply_revocations(step, change->revoke);
+    } else if (is_index_change(change)) {
+        return change_index(step, change);
     } else { /* the two cases share one member of the union */
         return decide(step, change->confirm,
                       change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM);
@@ -543,7 +602,8 @@ static void respond(const struct step *step, struct sr_reply *reply)
     if (!sr_reply_is_open(reply)) {
         return;
     }
-    bool is_policy = step->command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY;
+    bool is_policy = step->command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
+                     !is_index_change(step->command->policy);
     sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_VERSION),
                        is_policy ? (int64_t)step->next.version : 0);
     sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_PENDING_ID),
@@ -557,6 +617,7 @@ static void respond(const struct step *step, struct sr_reply *reply)
 static void step_close(struct step *step)
 {
     sr_free(step->revoked);
+    sr_index_editor_free(step->indexes);
     sr_policy_settings_close(&step->settings);
     sr_policy_close(&step->policy);
 }
@@ -579,6 +640,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
     for (size_t i = 0; i < old->n_pending; i++) {
         step.pending[step.next.n_pending++] = old->pending[i];
     }
+    step.indexes = sr_index_editor_new(store, &step.next);
     SR_TRY(dispatch(&step));
     if (step.error == SR_API_NONE) {
         respond(&step, reply);

@@ -11,6 +11,7 @@
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/index/extract.h"
 
 enum { CACHED_VERSION };
 
@@ -36,13 +37,18 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
                     (state->version > 0) == (state->n_settings > 0) &&
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
-                    state->n_revoked <= SR_REVOKED_MAX &&
+                    state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
                     are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         const Strongroom__V1__PendingAction *action = state->pending[i];
-        is_valid = action->elapsed_ms <= action->grace_period_ms &&
-                   (action->n_settings > 0) != (action->n_clusters > 0) &&
-                   are_valid(action->settings, action->n_settings);
+        is_valid =
+            action->elapsed_ms <= action->grace_period_ms &&
+            (action->n_settings > 0) + (action->n_clusters > 0) + (action->drop_index[0] != 0) ==
+                1 &&
+            are_valid(action->settings, action->n_settings);
+    }
+    for (size_t i = 0; is_valid && i < state->n_indexes; i++) {
+        is_valid = sr_index_is_valid(state->indexes[i]);
     }
     if (is_valid) {
         record->epoch = state->epoch;
@@ -60,6 +66,8 @@ void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
     if (old != NULL) {
         next.revoked = old->revoked;
         next.n_revoked = old->n_revoked;
+        next.indexes = old->indexes;
+        next.n_indexes = old->n_indexes;
     }
     sr_buf_clear(out);
     sr_message_append(out, &next.base);

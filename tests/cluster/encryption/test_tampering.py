@@ -53,6 +53,7 @@ class Victim:
                 key = b"person/%d/note" % i if i % 2 else b"open/%d" % i
                 call(channel, "KV/Put", m.PutRequest(key=key, value=value, lease=LEASE if i % 7 == 6 else 0),
                      metadata=[("strongroom-request-id", os.urandom(16).hex())])
+            call(channel, "KV/Put", m.PutRequest(key=b"indexed/%d" % round_number, value=b'{"n": 1}'))
             call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"open/%d" % (2 * round_number)))
 
     def prepare(self):
@@ -65,6 +66,7 @@ class Victim:
         run("user", "grant-role", "root", "root")
         with self.node.channel() as channel:
             call(channel, "Lease/LeaseGrant", m.LeaseGrantRequest(ID=LEASE, TTL=86400))
+        run("index", "create", "n", "--keys", "indexed/", "--field", "n")
         self.write(1)
         assert self.node.stop() == 0
         shutil.copytree(self.data, self.earlier)
@@ -189,6 +191,8 @@ def test_rows_are_removed(victim):
         for position in {0, len(tables[name]) // 2, len(tables[name]) - 1}:
             rows = tables[name][:position] + tables[name][position + 1:]
             victim.start_with(f"row {position} of {name} removed", {**tables, name: rows})
+    for rows in tables["entries"][1:], tables["entries"][:-1], victim.tables(victim.earlier)["entries"]:
+        assert not victim.start_with("index entries removed", {**tables, "entries": rows})
     # The newest version of the first key, from the index and from the log.
     revision = bytes(byte ^ 0xff for byte in tables["idx"][0][0][-8:])
     log = [row for row in tables["log"] if not row[0].startswith(revision)]

@@ -17,7 +17,8 @@ PATTERN = "person/*/"
 
 
 def method(channel, path, request):
-    response = getattr(messages, request.DESCRIPTOR.name.replace("Request", "Response"))
+    name = request.DESCRIPTOR.name.removesuffix("Request")
+    response = getattr(messages, ("IndexChange" if name in ("IndexCreate", "IndexDrop") else name) + "Response")
     return channel.unary_unary(path, type(request).SerializeToString, response.FromString)
 
 
@@ -25,6 +26,8 @@ def call(channel, request, **options):
     name = request.DESCRIPTOR.name.removesuffix("Request")
     path = {"Erase": "/strongroom.v1.Erasure/Erase", "ErasureStatus": "/strongroom.v1.Erasure/Status",
             "ErasureQuery": "/strongroom.v1.Erasure/Query", "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
+    if request.DESCRIPTOR.file.name == "proto/index.proto":
+        path = "/strongroom.v1.Index/" + name.removeprefix("Index")
     return method(channel, path, request)(request, timeout=WAIT_TIMEOUT_S, **options)
 
 

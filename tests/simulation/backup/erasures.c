@@ -123,7 +123,10 @@ static void write_subject(struct member *leader)
     struct world *world = leader->world;
     char text[MODEL_KEY_BYTES];
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    request.key = request.value = subject_of(world->backup.subjects++, text);
+    char value[24];
+    (void)snprintf(value, sizeof(value), "{\"n\":%u}", world->backup.subjects % 3);
+    request.value = (ProtobufCBinaryData){strlen(value), (uint8_t *)value};
+    request.key = subject_of(world->backup.subjects++, text);
     rpc_cancel(&world->backup.call);
     rpc_start(world, &world->backup.call,
               &(struct rpc_request){.member = leader->at,

@@ -119,6 +119,9 @@ static int restore_and_compare(struct world *world, struct sr_target *target,
         status = sr_err_set(err, SR_CORRUPT, "it has other records, of revision %" PRId64,
                             result.staged.revision);
     }
+    if (status == SR_OK) {
+        indexes_check(world, store);
+    }
     world->backup.counts.restores++;
     sr_store_close(store);
     sr_check(sr_tree_remove(archives, NULL) == SR_OK);

@@ -82,6 +82,7 @@ void check_durable(struct world *world)
     for (size_t i = 0; i < world->count && !world_is_broken(world); i++) {
         if (world_has_member(world, i)) {
             check_member_has_all(&world->members[i]);
+            indexes_check(world, world->members[i].store);
         }
     }
 }

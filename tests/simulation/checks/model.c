@@ -80,6 +80,23 @@ static size_t add_event(struct model *model, const struct model_event *event)
     return model->event_count++;
 }
 
+static bool is_unique(const struct model_event *event)
+{
+    return strncmp(event->key, INDEXES_UNIQUE_PREFIX, strlen(INDEXES_UNIQUE_PREFIX)) == 0;
+}
+
+static bool is_duplicate(const struct model *model, const struct model_event *event)
+{
+    for (size_t i = 0; is_unique(event) && i < model->key_count; i++) {
+        const struct model_event *other = key_at(model, i);
+        if (is_unique(other) && other->value == event->value &&
+            strcmp(other->key, event->key) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void put(struct model *model, const Etcdserverpb__PutRequest *request)
 {
     struct model_event event = {.revision = model->revision + 1,
@@ -95,6 +112,9 @@ static void put(struct model *model, const Etcdserverpb__PutRequest *request)
     sr_check(request->key.len < sizeof(event.key));
     memcpy(event.key, request->key.data, request->key.len);
     sr_check(!request->ignore_lease);
+    if (is_duplicate(model, &event)) {
+        return;
+    }
     if (find_key(model, request->key, &at)) {
         event.value = request->ignore_value ? key_at(model, at)->value : event.value;
         event.previous = model->keys[at];

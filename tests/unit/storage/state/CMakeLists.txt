@@ -10,6 +10,7 @@ strongroom_test(key_copies erasure/test_key_copies.c sr_archive LABELS single-th
 strongroom_test(hidden erasure/test_hidden.c sr_archive LABELS single-threaded)
 strongroom_test(state_history history/test_history.c sr_archive LABELS single-threaded)
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)
+strongroom_test(state_index index/test_index.c sr_archive LABELS single-threaded)
 strongroom_test(range kv/test_range.c sr_archive LABELS single-threaded)
 strongroom_test(count kv/test_count.c sr_archive)
 strongroom_test(cost kv/test_cost.c sr_archive LABELS single-threaded)

@@ -120,7 +120,7 @@ static int check(struct sr_err *err)
     int fd = open(path, O_WRONLY | O_TRUNC);
     assert_int_equal(write(fd, file, sizeof(file)), sizeof(file));
     close(fd);
-    return sr_pages_check(path, "idx", &empty, err);
+    return sr_pages_check(path, &empty, err);
 }
 
 static void a_valid_file_passes(void **state)

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Serves the Index service. The audit entry of a Find names the records that it returns, which are
+ * known only after the read. So that one commit is usually enough, the node predicts them:
+ *
+ *    predict the keys locally ─► audit them ─► read ─┬─ the same keys ───────────────► respond
+ *    not audited: read index ──────────────────┘     └─ other keys ─► audit those ─► respond
+ */
+#include "node/api/index/index.h"
+
+#include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
+#include "node/api/core/shares.h"
+#include "node/api/policy/policy.h"
+#include "proto/command.h"
+#include "proto/message.h"
+#include "storage/state/index/extract.h"
+#include "storage/state/index/find.h"
+
+/* ---- Find ---- */
+
+struct lookup {
+    struct sr_find page;
+    struct sr_buf audited; /* the keys in its audit entry, if has_entry */
+    bool has_entry;
+    bool needs_entry;
+    bool is_prediction;
+    int64_t revision;
+    uint64_t term;
+};
+
+struct reader {
+    struct sr_api *api;
+    Strongroom__Caller caller;
+};
+
+static struct lookup *lookup_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct lookup);
+}
+
+static void lookup_close(struct lookup *lookup)
+{
+    sr_find_close(&lookup->page);
+    sr_buf_wipe(&lookup->audited);
+}
+
+static void destroy_find(struct api_pending *pending)
+{
+    lookup_close(lookup_of(pending));
+}
+
+static void reset_find(struct api_pending *pending)
+{
+    sr_find_close(&lookup_of(pending)->page);
+}
+
+static bool may_read(void *arg, struct sr_bytes key)
+{
+    struct reader *reader = arg;
+    return !api_auth_is_enabled(reader->api) ||
+           sr_access_permits(api_access(reader->api), &reader->caller, SR_RIGHT_READ, key,
+                             (struct sr_bytes){0});
+}
+
+/* Completes @options and @reader. No error depends on which records exist. */
+static enum sr_api_error admit(struct reader *reader, struct api_pending *pending,
+                               const struct sr_view *view, struct sr_find_options *options)
+{
+    struct sr_api *api = reader->api;
+    api_access_refresh(api);
+    enum sr_api_error error =
+        api->policy.version == 0 ? SR_API_POLICY_UNKNOWN
+                                 : api_permits_request(api, pending->call, &options->request->base);
+    if (error != SR_API_NONE ||
+        (error = api_identify(api, pending->call, &reader->caller)) != SR_API_NONE ||
+        (error = sr_find_prepare(view, options->request, &options->index)) != SR_API_NONE) {
+        return error;
+    }
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    const struct sr_interval keys =
+        sr_index_interval(options->index, sr_bytes_from(options->request->prefix), &end);
+    if (api_auth_is_enabled(api) &&
+        sr_access_needs_attribution(api_access(api), &reader->caller, keys.begin, keys.end)) {
+        return SR_API_ATTRIBUTION_REQUIRED;
+    }
+    lookup_of(pending)->needs_entry |= api_audit_is_on(api) && api_audit_covers(api, &keys);
+    return SR_API_NONE;
+}
+
+static int read_find(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                     struct api_batch *batch)
+{
+    struct lookup *lookup = lookup_of(pending);
+    struct reader reader = {.api = api};
+    struct sr_find_options options = {.request =
+                                          (const void *)api_unpack_request(api, pending->call),
+                                      .permits = may_read,
+                                      .arg = &reader,
+                                      .omits_body = lookup->is_prediction};
+    batch->error = options.request == NULL ? SR_API_TOO_MANY_REQUESTS
+                                           : admit(&reader, pending, view, &options);
+    int status = batch->error == SR_API_NONE && (lookup->needs_entry || !lookup->is_prediction)
+                     ? sr_find_step(&lookup->page, &options, view, &batch->err)
+                     : SR_INVALID;
+    sr_arena_reset(&api->arena);
+    lookup->revision = sr_view_revision(view);
+    batch->held_bytes = lookup->page.body.size + lookup->page.keys.size;
+    if (lookup->is_prediction && (status == SR_INVALID || status == SR_AGAIN)) {
+        lookup->needs_entry = false; /* the state may be stale, or a prediction costs too much */
+        return SR_OK;
+    }
+    return status;
+}
+
+static void respond(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    (void)result;
+    SR_AUTO(lookup_close) struct lookup lookup = SR_TAKE(*lookup_of(pending));
+    api_reply_with(api, api_pending_drop(api, pending), lookup.revision, lookup.term,
+                   &lookup.page.body);
+}
+
+/* Suspends @call until an audit entry with @keys is applied. NULL: the call has failed. */
+static struct api_pending *audit_keys(struct sr_api *api, struct sr_call *call,
+                                      const struct sr_buf *keys, const struct api_pending_ops *ops)
+{
+    const Strongroom__V1__FindRequest *request = (const void *)api_unpack_request(api, call);
+    const char *user = api_audit_describe(api, call, (const void *)request);
+    if (request != NULL) { /* not for a rejected call, in which it may be a misplaced value */
+        sr_audit_detail_text(&api_audit(api)->description, "index", request->index);
+    }
+    sr_arena_reset(&api->arena);
+    sr_buf_append(&api_audit(api)->description.keys, keys->data, keys->size);
+    if (api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {
+        api_fail_share(call, SR_API_SHARE_EXCEEDED, SR_RESOURCE_AUDIT);
+        return NULL;
+    }
+    struct api_pending *pending = api_suspend(api, call, ops);
+    if (pending == NULL) {
+        return NULL;
+    }
+    *lookup_of(pending) = (struct lookup){0};
+    enum sr_api_error error = api_accepts_puts(api)
+                                  ? api_audit_propose(api, call, user, "admitted", pending)
+                                  : SR_API_NO_SPACE;
+    if (error != SR_API_NONE) {
+        api_pending_fail(api, pending, error);
+        return NULL;
+    }
+    return pending;
+}
+
+static void finish_find(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_CLUSTER, .resume = respond, .destroy = destroy_find};
+    struct lookup *lookup = lookup_of(pending);
+    lookup->term = term;
+    if (!lookup->needs_entry ||
+        (lookup->has_entry &&
+         sr_bytes_equal(sr_buf_bytes(&lookup->audited), sr_buf_bytes(&lookup->page.keys)))) {
+        respond(api, pending, NULL);
+        return;
+    }
+    SR_AUTO(lookup_close) struct lookup held = SR_TAKE(*lookup);
+    pending = audit_keys(api, api_pending_drop(api, pending), &held.page.keys, &ops);
+    if (pending != NULL) {
+        *lookup_of(pending) = SR_TAKE(held);
+    }
+}
+
+static void finish_prediction(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = read_find,
+                                               .finish = finish_find,
+                                               .reset = reset_find,
+                                               .destroy = destroy_find};
+    (void)term;
+    SR_AUTO(lookup_close) struct lookup predicted = SR_TAKE(*lookup_of(pending));
+    struct sr_call *call = api_pending_drop(api, pending);
+    pending = predicted.needs_entry ? audit_keys(api, call, &predicted.page.keys, &ops)
+                                    : api_suspend(api, call, &ops);
+    if (pending == NULL) {
+        return;
+    }
+    *lookup_of(pending) = (struct lookup){.audited = SR_TAKE(predicted.page.keys),
+                                          .has_entry = predicted.needs_entry};
+    if (!predicted.needs_entry) { /* an audit event is as good as a read index */
+        (void)api_read_index(api, pending);
+    }
+}
+
+static void handle_find(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_NONE,
+                                               .read = read_find,
+                                               .finish = finish_prediction,
+                                               .reset = reset_find};
+    (void)message;
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *lookup_of(pending) = (struct lookup){.is_prediction = true};
+        api_schedule_read(api, pending);
+    }
+}
+
+/* ---- Administration ---- */
+
+static void handle_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    api_policy_propose(api, call, SR_POLICY_CHANGE(CREATE_INDEX, create_index, (void *)message));
+}
+
+static void handle_drop(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    api_policy_propose(api, call, SR_POLICY_CHANGE(DROP_INDEX, drop_index, (void *)message));
+}
+
+static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    struct sr_store *store = api->env->store;
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(store);
+    Strongroom__V1__IndexListResponse response = STRONGROOM__V1__INDEX_LIST_RESPONSE__INIT;
+    Strongroom__V1__IndexStatus indexes[SR_INDEXES_MAX];
+    Strongroom__V1__IndexStatus *list[SR_INDEXES_MAX];
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        indexes[i] = *state->indexes[i];
+        indexes[i].records = sr_entries_count(store, indexes[i].id, SR_ENTRY_INDEXED);
+        indexes[i].skipped = sr_entries_count(store, indexes[i].id, SR_ENTRY_SKIPPED);
+        list[i] = &indexes[i];
+    }
+    response.indexes = list;
+    response.n_indexes = state->n_indexes;
+    api_reply(api, call, sr_store_revision(store), &response.base);
+}
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Index/Find", &strongroom__v1__find_request__descriptor, handle_find,
+     .flags = 0},
+    {"/strongroom.v1.Index/Create", &strongroom__v1__index_create_request__descriptor,
+     handle_create, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Index/Drop", &strongroom__v1__index_drop_request__descriptor, handle_drop,
+     .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Index/List", &strongroom__v1__index_list_request__descriptor, handle_list,
+     .flags = ADMIN_ONLY | LINEARIZABLE},
+    {0},
+};
+
+const struct api_service api_index_service = {.methods = methods};

@@ -1,0 +1,369 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads and writes index entries and their lists, in the memtables and in the table `entries`.
+ */
+#include "storage/mvcc/index/entries.h"
+
+#include "base/check.h"
+#include "storage/encryption/curves.h"
+#include "storage/mvcc/lmdb/index_lookup.h"
+
+#define COUNTS_NAME "entries"
+/* The name of a list is this byte and the record's key. A longer key is cut, and gets a hash. */
+#define LIST_ID            0
+#define LIST_KEY_BYTES_MAX 200
+/* What a row adds to its name and value in the database, roughly. */
+#define ROW_OVERHEAD_BYTES 96
+/* What a changed row counts toward the size of a memtable, because it may dirty a page. */
+#define CHANGE_BYTES 1024
+
+void sr_entry_close(struct sr_entry *entry)
+{
+    sr_buf_wipe(&entry->name);
+    sr_buf_wipe(&entry->key);
+}
+
+bool sr_entry_list_next(struct sr_reader *list, struct sr_bytes *ret_name)
+{
+    if (sr_reader_left(list) == 0) {
+        return false;
+    }
+    *ret_name = sr_read_bytes(list, sr_read_u8(list));
+    sr_check(ret_name->size >= 2);
+    return true;
+}
+
+bool sr_entry_list_has(struct sr_bytes list, struct sr_bytes name)
+{
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    for (struct sr_bytes other; sr_entry_list_next(&reader, &other);) {
+        if (sr_bytes_equal(name, other)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads the next name of @list that @other lacks. */
+static bool next_missing(struct sr_reader *list, struct sr_bytes other, struct sr_bytes *ret_name)
+{
+    while (sr_entry_list_next(list, ret_name)) {
+        if (!sr_entry_list_has(other, *ret_name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_mark(struct sr_bytes name)
+{
+    return name.data[1] <= SR_ENTRY_SKIPPED;
+}
+
+void sr_entry_append_hash(struct sr_buf *out, struct sr_bytes data)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    sr_check(sr_sha256(data, digest, NULL) == SR_OK);
+    sr_buf_append(out, digest, SR_ENTRY_HASH_BYTES);
+}
+
+static struct sr_bytes name_list(struct sr_bytes key, struct sr_buf *out)
+{
+    sr_buf_append_u8(out, LIST_ID);
+    sr_buf_append(out, key.data, key.size < LIST_KEY_BYTES_MAX ? key.size : LIST_KEY_BYTES_MAX);
+    if (key.size > LIST_KEY_BYTES_MAX) {
+        sr_entry_append_hash(out, key);
+    }
+    return sr_buf_bytes(out);
+}
+
+/* ---- Reading ---- */
+
+static struct sr_bytes bytes_of(MDB_val val)
+{
+    return (struct sr_bytes){val.mv_data, val.mv_size};
+}
+
+/* A row's key has the form of the table `idx`, whose comparator it shares. */
+static MDB_val encrypt_name(const struct sr_lmdb *lmdb, struct sr_bytes name,
+                            struct sr_idx_key *row)
+{
+    row->encrypted_name_size = sr_name_encrypt(lmdb->codec, name.data, name.size, row->bytes);
+    sr_idx_key_set_revision(row, 0);
+    return sr_idx_key_val(row);
+}
+
+int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes row,
+                       struct sr_bytes encrypted, struct sr_buf *ret, struct sr_err *err)
+{
+    if (encrypted.size <= SR_ENCRYPTED_OVERHEAD_BYTES ||
+        encrypted.size > (size_t)(SR_INDEX_ENTRIES_MAX + SR_INDEXES_MAX) * (UINT8_MAX + 1)) {
+        return sr_err_set(err, SR_CORRUPT, "entries: invalid size of a row");
+    }
+    sr_buf_wipe(ret);
+    return sr_value_decrypt(decryptor, txn, SR_DOMAIN_ENTRIES, row, encrypted,
+                            sr_buf_extend(ret, encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES), err);
+}
+
+/* Moves @cursor to a neighbor of @name, and reads that into @ret unless there is none. */
+static int read_neighbor(struct sr_view *view, MDB_cursor *cursor, struct sr_bytes name,
+                         MDB_cursor_op move, struct sr_entry *ret)
+{
+    const struct sr_lmdb *lmdb = &view->store->lmdb;
+    struct sr_idx_key sought;
+    MDB_val row = encrypt_name(lmdb, name, &sought);
+    MDB_val value = {0};
+    sr_buf_clear(&ret->name);
+    int code = mdb_cursor_get(cursor, &row, &value, move);
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read entries", &view->err);
+    }
+    if (!sr_index_page_is_intact(view, &row)) {
+        return sr_err_set(&view->err, SR_CORRUPT, "entries: corrupt page");
+    }
+    SR_TRY(sr_entries_decrypt(&view->decryptor, view->txn, bytes_of(row), bytes_of(value),
+                              &ret->key, &view->err));
+    row.mv_size -= sizeof(int64_t);
+    SR_TRY(
+        sr_name_decrypt(lmdb->codec, (struct sr_bytes){0}, bytes_of(row), &ret->name, &view->err));
+    return (sr_bytes_compare(sr_buf_bytes(&ret->name), name) >= 0) == (move == MDB_SET_RANGE)
+               ? SR_OK
+               : sr_err_set(&view->err, SR_CORRUPT, "entries: names are out of order");
+}
+
+/* Verifies both neighbors, for the reason in index_lookup.h. A failure is in view->err. */
+static int seek_stored(struct sr_view *view, struct sr_bytes name, bool is_before,
+                       struct sr_entry *ret)
+{
+    SR_AUTO(sr_entry_close) struct sr_entry other = {0};
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    struct sr_entry *after = is_before ? &other : ret;
+    SR_TRY(view->open_status);
+    sr_lmdb_enter(&view->store->lmdb);
+    int code = mdb_cursor_open(view->txn, view->store->lmdb.entries, &cursor);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "read entries", &view->err);
+    }
+    SR_TRY(read_neighbor(view, cursor, name, MDB_SET_RANGE, after));
+    return read_neighbor(view, cursor, name, after->name.size > 0 ? MDB_PREV : MDB_LAST,
+                         is_before ? ret : &other);
+}
+
+static struct sr_memtable *rows_of(const struct sr_view *view, int table)
+{
+    return view->tables[table] != NULL ? atomic_load(&view->tables[table]->entry_rows) : NULL;
+}
+
+static const struct sr_memtable_entry *get_recent(const struct sr_view *view, struct sr_bytes name)
+{
+    struct sr_memtable *tables[] = {rows_of(view, SR_ACTIVE), rows_of(view, SR_FROZEN)};
+    return sr_memtables_get(tables, SR_TABLES_WITH_VALUES, name, view->entry_sequence);
+}
+
+/* Replaces @best if @rows, which is newer, has an entry that is at least as close to @name. */
+static void seek_recent(const struct sr_memtable *rows, int64_t sequence, struct sr_bytes name,
+                        bool is_before, struct sr_entry *best)
+{
+    struct sr_memtable_cursor cursor;
+    if (!is_before) {
+        sr_memtable_seek(&cursor, rows, name, false);
+    }
+    const struct sr_memtable_entry *row =
+        is_before ? sr_memtable_before(rows, name, sequence) : sr_memtable_next(&cursor, sequence);
+    if (row == NULL) {
+        return;
+    }
+    int order = sr_bytes_compare(sr_memtable_key(row), sr_buf_bytes(&best->name));
+    if (best->name.size == 0 || (is_before ? order >= 0 : order <= 0)) {
+        sr_entry_close(best);
+        sr_buf_append(&best->name, row->key, row->key_size);
+        sr_buf_append(&best->key, row->value, row->version.value_size);
+    }
+}
+
+int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
+                    struct sr_entry *ret, struct sr_err *err)
+{
+    if (seek_stored(view, name, is_before, ret) != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    for (int table = SR_FROZEN; table >= SR_ACTIVE; table--) {
+        if (rows_of(view, table) != NULL) {
+            seek_recent(rows_of(view, table), view->entry_sequence, name, is_before, ret);
+        }
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf list_name = {0};
+    const struct sr_memtable_entry *list =
+        get_recent(view, name_list(sr_buf_bytes(&ret->key), &list_name));
+    ret->is_stale =
+        list != NULL && !sr_entry_list_has(sr_memtable_value(list), sr_buf_bytes(&ret->name));
+    return SR_OK;
+}
+
+uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_entry_kind kind)
+{
+    return atomic_load(&store->entries.counts[2 * (id - 1) + kind]);
+}
+
+/* ---- Applying ---- */
+
+static size_t row_bytes(struct sr_bytes name, struct sr_bytes value)
+{
+    return value.size > 0 ? name.size + value.size + ROW_OVERHEAD_BYTES : 0;
+}
+
+static void add_row(struct sr_store *store, struct sr_bytes name, struct sr_bytes value)
+{
+    struct sr_memtable *active = store->active;
+    if (active->entry_rows == NULL) {
+        active->entry_rows = sr_memtable_new(store->hash_key);
+    }
+    active->entry_sequence = ++store->entries.applied;
+    sr_memtable_add(active->entry_rows, name, value,
+                    &(struct sr_version){.mod_revision = active->entry_sequence,
+                                         .value_size = (uint32_t)value.size});
+    active->entry_bytes += CHANGE_BYTES + value.size;
+    active->version_bytes += row_bytes(name, value);
+}
+
+static _Atomic uint64_t *count_of(struct sr_store *store, struct sr_bytes mark)
+{
+    return &store->entries.counts[2 * (mark.data[0] - 1) + mark.data[1]];
+}
+
+int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes list,
+                   size_t *freed_bytes, struct sr_err *err)
+{
+    struct sr_store *store = writer->store;
+    SR_AUTO(sr_buf_wipe) struct sr_buf buffer = {0};
+    SR_AUTO(sr_entry_close) struct sr_entry stored = {0};
+    struct sr_bytes name = name_list(key, &buffer);
+    struct sr_bytes old = {0};
+    const struct sr_memtable_entry *recent = get_recent(writer, name);
+    if (recent != NULL) {
+        old = sr_memtable_value(recent);
+    } else if (seek_stored(writer, name, false, &stored) != SR_OK) {
+        return sr_view_failed(writer, err);
+    } else if (sr_bytes_equal(sr_buf_bytes(&stored.name), name)) {
+        old = sr_buf_bytes(&stored.key);
+    }
+    if (sr_bytes_equal(old, list)) {
+        return SR_OK;
+    }
+    add_row(store, name, list);
+    *freed_bytes += row_bytes(name, old);
+    for (struct sr_reader at = sr_reader_of(old.data, old.size); next_missing(&at, list, &name);) {
+        if (is_mark(name)) {
+            --*count_of(store, name);
+        } else {
+            store->active->entry_bytes += CHANGE_BYTES;
+            *freed_bytes += row_bytes(name, key);
+        }
+    }
+    for (struct sr_reader at = sr_reader_of(list.data, list.size); next_missing(&at, old, &name);) {
+        if (is_mark(name)) {
+            ++*count_of(store, name);
+        } else {
+            add_row(store, name, key);
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Flushing ---- */
+
+int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    uint8_t packed[SR_ENTRY_COUNTS * 8];
+    size_t size = 0;
+    int status = sr_meta_plaintext_size(&store->lmdb, txn, COUNTS_NAME, &size, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
+    SR_TRY(sr_meta_get_decrypted(&store->decryptor, txn, COUNTS_NAME, packed, sizeof(packed), err));
+    for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
+        store->entries.counts[i] = sr_get_u64(packed + 8 * i);
+    }
+    return SR_OK;
+}
+
+/* An empty @value deletes the row, which must exist. */
+static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes name,
+                     struct sr_bytes value, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    struct sr_idx_key buffer;
+    MDB_val row = encrypt_name(lmdb, name, &buffer);
+    int code = 0;
+    if (value.size == 0) {
+        code = sr_table_digest_delete(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, row);
+    } else {
+        SR_TRY(
+            sr_value_encrypt(lmdb, txn, SR_DOMAIN_ENTRIES, bytes_of(row), value, &encrypted, err));
+        code = sr_table_digest_put(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, row,
+                                   sr_lmdb_val(sr_buf_bytes(&encrypted)));
+    }
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write entries", err);
+}
+
+/* Writes @list, and deletes the entries that only its stored version has. */
+static int write_list(struct sr_store *store, MDB_txn *txn, const struct sr_memtable_entry *list,
+                      struct sr_err *err)
+{
+    struct sr_lmdb *lmdb = &store->lmdb;
+    SR_AUTO(sr_buf_wipe) struct sr_buf old = {0};
+    struct sr_idx_key buffer;
+    MDB_val row = encrypt_name(lmdb, sr_memtable_key(list), &buffer);
+    MDB_val value = {0};
+    int code = mdb_get(txn, lmdb->entries, &row, &value);
+    if (code == 0) {
+        SR_TRY(
+            sr_entries_decrypt(&store->decryptor, txn, bytes_of(row), bytes_of(value), &old, err));
+    } else if (code != MDB_NOTFOUND) {
+        return sr_lmdb_failed(code, "read entries", err);
+    }
+    struct sr_reader reader = sr_reader_of(old.data, old.size);
+    for (struct sr_bytes name; next_missing(&reader, sr_memtable_value(list), &name);) {
+        if (!is_mark(name)) {
+            SR_TRY(write_row(lmdb, txn, name, (struct sr_bytes){0}, err));
+        }
+    }
+    return sr_bytes_equal(sr_buf_bytes(&old), sr_memtable_value(list))
+               ? SR_OK
+               : write_row(lmdb, txn, sr_memtable_key(list), sr_memtable_value(list), err);
+}
+
+static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_entry *entry)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+    const struct sr_memtable_entry *list =
+        sr_memtable_get(rows, name_list(sr_memtable_value(entry), &name), INT64_MAX);
+    return sr_entry_list_has(sr_memtable_value(list), sr_memtable_key(entry));
+}
+
+int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
+                     struct sr_err *err)
+{
+    const struct sr_memtable *rows = memtable->entry_rows;
+    if (rows == NULL) {
+        return SR_OK;
+    }
+    atomic_store(&store->entries.flushing, memtable->entry_sequence);
+    /* Lists sort first, so an entry that moves to another record is deleted before it is put. */
+    struct sr_memtable_cursor cursor;
+    sr_memtable_seek(&cursor, rows, SR_SMALLEST_KEY, false);
+    for (const struct sr_memtable_entry *row;
+         (row = sr_memtable_next(&cursor, INT64_MAX)) != NULL;) {
+        if (row->key[0] == LIST_ID) {
+            SR_TRY(write_list(store, txn, row, err));
+        } else if (is_listed(rows, row)) {
+            SR_TRY(write_row(&store->lmdb, txn, sr_memtable_key(row), sr_memtable_value(row), err));
+        }
+    }
+    uint8_t packed[SR_ENTRY_COUNTS * 8];
+    for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
+        sr_put_u64(packed + 8 * i, memtable->entry_counts[i]);
+    }
+    return sr_meta_put_encrypted(&store->lmdb, txn, COUNTS_NAME,
+                                 (struct sr_bytes){packed, sizeof(packed)}, err);
+}

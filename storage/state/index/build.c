@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Edits the definitions of indexes, and refreshes the entries of the records that they match.
+ */
+#include "storage/state/index/build.h"
+
+#include "base/log.h"
+#include "proto/message.h"
+#include "storage/state/apply_internal.h"
+#include "storage/state/audit/audit_offline.h"
+#include "storage/state/cluster/membership.h"
+#include "storage/state/index/extract.h"
+#include "storage/state/index/update.h"
+
+#define BUILDING               STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
+#define DROPPING               STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING
+
+#define REPORTED_KEY_BYTES_MAX 256
+
+struct sr_index_editor {
+    struct sr_store *store;
+    Strongroom__V1__PolicyState *state;
+    Strongroom__V1__IndexStatus *list[SR_INDEXES_MAX];
+    Strongroom__V1__IndexStatus by_id[SR_INDEXES_MAX + 1];
+    uint8_t reported[SR_INDEXES_MAX + 1][2][REPORTED_KEY_BYTES_MAX];
+    struct sr_buf position;
+    bool has_failure;
+};
+
+Strongroom__V1__IndexStatus *sr_index_named(const Strongroom__V1__PolicyState *state,
+                                            const char *name)
+{
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        if (strcmp(state->indexes[i]->name, name) == 0) {
+            return state->indexes[i];
+        }
+    }
+    return NULL;
+}
+
+/* One that has begun goes on, so that the state holds at most two positions. */
+Strongroom__V1__IndexStatus *sr_index_unfinished(const Strongroom__V1__PolicyState *state,
+                                                 bool has_space)
+{
+    Strongroom__V1__IndexStatus *building = NULL;
+    Strongroom__V1__IndexStatus *dropping = NULL;
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        Strongroom__V1__IndexStatus *index = state->indexes[i];
+        if (index->state == DROPPING && (dropping == NULL || index->position.len > 0)) {
+            dropping = index;
+        } else if (index->state == BUILDING && building == NULL && has_space) {
+            building = index;
+        }
+    }
+    return dropping != NULL ? dropping : building;
+}
+
+/* ---- Definitions ---- */
+
+struct sr_index_editor *sr_index_editor_new(struct sr_store *store,
+                                            Strongroom__V1__PolicyState *state)
+{
+    struct sr_index_editor *editor = sr_zalloc(sizeof(*editor));
+    editor->store = store;
+    editor->state = state;
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        editor->list[i] = &editor->by_id[state->indexes[i]->id];
+        *editor->list[i] = *state->indexes[i];
+    }
+    state->indexes = editor->list;
+    return editor;
+}
+
+void sr_index_editor_free(struct sr_index_editor *editor)
+{
+    if (editor != NULL) {
+        sr_buf_wipe(&editor->position);
+        sr_free(editor);
+    }
+}
+
+enum sr_api_error sr_index_create(struct sr_index_editor *editor,
+                                  const Strongroom__V1__IndexCreateRequest *request)
+{
+    const Strongroom__V1__IndexStatus *old = sr_index_named(editor->state, request->name);
+    if (old != NULL) {
+        bool is_same = strcmp(old->keys, request->keys) == 0 &&
+                       strcmp(old->field, request->field) == 0 && old->unique == request->unique;
+        return is_same && old->state != DROPPING ? SR_API_NONE : SR_API_INDEX_EXISTS;
+    }
+    if (editor->state->n_indexes == SR_INDEXES_MAX) {
+        return SR_API_TOO_MANY_INDEXES;
+    }
+    Strongroom__V1__IndexStatus *index = &editor->by_id[1];
+    while (index->id != 0) {
+        index++;
+    }
+    strongroom__v1__index_status__init(index);
+    index->id = (uint32_t)(index - editor->by_id);
+    index->name = request->name;
+    index->keys = request->keys;
+    index->field = request->field;
+    index->unique = request->unique;
+    editor->list[editor->state->n_indexes++] = index;
+    return sr_index_is_valid(index) ? SR_API_NONE : SR_API_INDEX_INVALID;
+}
+
+static void enter_state(Strongroom__V1__IndexStatus *index,
+                        Strongroom__V1__IndexStatus__State state)
+{
+    index->state = state;
+    index->position = index->failed_key = index->duplicate_key = (ProtobufCBinaryData){0};
+}
+
+enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name)
+{
+    Strongroom__V1__IndexStatus *index = sr_index_named(editor->state, name);
+    if (index != NULL && index->state != DROPPING) {
+        enter_state(index, DROPPING);
+    }
+    return index != NULL ? SR_API_NONE : SR_API_INDEX_NOT_FOUND;
+}
+
+static void remove_index(Strongroom__V1__PolicyState *state,
+                         const Strongroom__V1__IndexStatus *index)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        if (state->indexes[i] != index) {
+            state->indexes[kept++] = state->indexes[i];
+        }
+    }
+    state->n_indexes = kept;
+}
+
+static ProtobufCBinaryData report_key(uint8_t *out, struct sr_bytes key)
+{
+    size_t size = key.size < REPORTED_KEY_BYTES_MAX ? key.size : REPORTED_KEY_BYTES_MAX;
+    return (ProtobufCBinaryData){size, size > 0 ? memcpy(out, key.data, size) : NULL};
+}
+
+/* ---- Passing over the records ---- */
+
+/* Each index that conflicts with the record fails, and so no longer covers it. Indexes are built
+ * from the oldest, and extracted in that order, so a build fails only its own index. */
+static int refresh(struct sr_index_editor *editor, struct sr_bytes key,
+                   const struct sr_version *version, struct sr_work *work, struct sr_err *err)
+{
+    for (;;) {
+        struct sr_index_conflict conflict;
+        SR_TRY(sr_index_refresh(editor->store->writer, editor->state, key, version, work, &conflict,
+                                err));
+        if (conflict.id == 0) {
+            return SR_OK;
+        }
+        Strongroom__V1__IndexStatus *index = &editor->by_id[conflict.id];
+        enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__FAILED);
+        index->failed_key = report_key(editor->reported[index->id][0], key);
+        index->duplicate_key =
+            report_key(editor->reported[index->id][1], sr_buf_bytes(&conflict.duplicate));
+        sr_buf_wipe(&conflict.duplicate);
+        editor->has_failure = true;
+        sr_log(SR_LOG_WARN, "index", "an index has failed; `strongroom index list` shows why",
+               "index=%s", index->name);
+    }
+}
+
+static int refresh_some(struct sr_index_editor *editor, struct sr_scan *scan,
+                        Strongroom__V1__IndexStatus *index, size_t cost, struct sr_err *err)
+{
+    struct sr_work work = {.left = SR_SCAN_COST + cost};
+    while (index == NULL || !editor->has_failure) {
+        struct sr_bytes key;
+        struct sr_version version;
+        SR_TRY(sr_scan_step(scan, &work, &key, &version, err));
+        if (index != NULL) {
+            index->position = sr_binary_from(key); /* so that a build covers it */
+        }
+        if (index == NULL || sr_index_matches(index, key)) {
+            SR_TRY(refresh(editor, key, &version, &work, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* Refreshes the records of @index, or all with NULL, after editor->position, and advances that.
+ * SR_AGAIN: there are more. SR_NOT_FOUND: these were the last. SR_OK: @index has failed. */
+static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus *index, size_t cost,
+                    struct sr_err *err)
+{
+    struct sr_view *view = sr_writer_view(editor->store);
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    const struct sr_interval keys = index != NULL
+                                        ? sr_index_interval(index, (struct sr_bytes){0}, &end)
+                                        : (struct sr_interval){SR_SMALLEST_KEY, SR_NO_END};
+    struct sr_bytes after = sr_buf_bytes(&editor->position);
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_TRY(sr_scan_open(view, &keys, INT64_MAX, after.size > 0 ? &after : NULL, &scan, err));
+    view->shows_hidden = true; /* their erasure can be canceled */
+    int status = refresh_some(editor, scan, index, cost, err);
+    view->shows_hidden = false;
+    after = sr_scan_position(scan);
+    if (after.size > 0) {
+        sr_buf_clear(&editor->position);
+        sr_buf_append(&editor->position, after.data, after.size);
+    }
+    return status;
+}
+
+int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err *err)
+{
+    const struct sr_system_record *cluster = editor->store->system_records[SR_SYSTEM_MEMBERSHIP];
+    Strongroom__V1__IndexStatus *index =
+        sr_index_unfinished(editor->state, cluster == NULL || (cluster->cached[SR_CLUSTER_ALARMS] &
+                                                               SR_ALARM_NO_PUTS) == 0);
+    if (index == NULL) {
+        return SR_OK;
+    }
+    sr_buf_append(&editor->position, index->position.data, index->position.len);
+    int status = run_step(editor, index, cost, err);
+    if (index->position.len > 0 || status == SR_AGAIN) {
+        index->position = sr_binary_from(sr_buf_bytes(&editor->position));
+    }
+    if (status == SR_NOT_FOUND && index->state == BUILDING) {
+        enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+    } else if (status == SR_NOT_FOUND) {
+        remove_index(editor->state, index);
+    }
+    return status == SR_AGAIN || status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+static int flush_if_full(struct sr_store *store, struct sr_err *err)
+{
+    sr_store_publish(store, store->apply.applied_index);
+    if (!sr_store_freeze(store, false)) {
+        return SR_OK;
+    }
+    sr_store_refresh(store);
+    return sr_store_has_space(store)
+               ? sr_store_flush(store, err)
+               : sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
+}
+
+int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
+                       bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    if (old->n_indexes == 0) {
+        return SR_OK;
+    }
+    Strongroom__V1__PolicyState next = *old;
+    SR_AUTO_PTR(sr_index_editor_free)
+    struct sr_index_editor *editor = sr_index_editor_new(store, &next);
+    for (int status = SR_AGAIN; status == SR_AGAIN;) {
+        if (proceed != NULL && !proceed(arg, (size_t)SR_INDEX_STEP_COST * 32)) {
+            return sr_err_set(err, SR_CLOSED, "canceled");
+        }
+        status = run_step(editor, NULL, SR_INDEX_STEP_COST, err);
+        SR_TRY(status == SR_AGAIN || status == SR_NOT_FOUND ? flush_if_full(store, err) : status);
+    }
+    if (editor->has_failure && !is_restore) {
+        return sr_err_set(err, SR_CORRUPT, "the records violate an index");
+    }
+    if (editor->has_failure) {
+        (void)sr_apply_context_of(store);
+        SR_TRY(sr_policy_state_install(store, next, err));
+    }
+    return sr_store_flush_offline(store, err);
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Plans the entries of a command, and checks unique indexes against the state after all of it.
+ */
+#include "storage/state/index/update.h"
+
+#include <stdlib.h>
+
+#include "proto/message.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/erasure/erasure_state.h"
+#include "storage/state/index/extract.h"
+
+#define PARSED_BYTES_PER_UNIT 64
+#define RANGES_PER_UNIT       64
+
+struct record {
+    struct sr_bytes key; /* first, for compare_bytes */
+    struct sr_buf list;
+    bool is_put;
+};
+
+struct coverage {
+    const Strongroom__V1__IndexStatus *indexes[SR_INDEXES_MAX];
+    size_t count;
+};
+
+static const Strongroom__V1__PolicyState *state_of(const struct sr_change *change)
+{
+    static const Strongroom__V1__PolicyState none = STRONGROOM__V1__POLICY_STATE__INIT;
+    const struct sr_system_record *record = change->store->system_records[SR_SYSTEM_POLICY];
+    return record != NULL ? record->message : &none;
+}
+
+/* Finds the indexes that cover @key. Returns whether it can have entries, in an index of any state.
+ */
+static bool find_coverage(const Strongroom__V1__PolicyState *state, struct sr_bytes key,
+                          struct coverage *ret)
+{
+    bool matches = false;
+    ret->count = 0;
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        const Strongroom__V1__IndexStatus *index = state->indexes[i];
+        if (!sr_index_matches(index, key)) {
+            continue;
+        }
+        matches = true;
+        if (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY ||
+            (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING &&
+             sr_bytes_compare(key, sr_bytes_from(index->position)) <= 0)) {
+            ret->indexes[ret->count++] = index;
+        }
+    }
+    return matches;
+}
+
+/* Decodes @value, which is as stored, and returns the result of sr_index_extract. A value that
+ * cannot be decoded is skipped, on all members alike. */
+static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
+                        const struct sr_version *version, struct sr_buf *value,
+                        struct record *record, struct sr_work *work)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
+    struct sr_err ignored;
+    int status = version->encrypted ? sr_view_decrypt(writer, record->key, value, &ignored) : SR_OK;
+    if (status == SR_OK && version->plain_size > 0) {
+        status = sr_view_decompress(writer, version, sr_buf_bytes(value), &plain, &ignored);
+        value = &plain;
+    }
+    value->size = status == SR_OK ? value->size : 0;
+    unsigned failed = sr_index_extract(coverage->indexes, coverage->count, record->key,
+                                       sr_buf_bytes(value), &record->list);
+    sr_work_spend(work, sr_version_plain_size(version) / PARSED_BYTES_PER_UNIT);
+    struct sr_reader list = sr_reader_of(record->list.data, record->list.size);
+    for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
+        if (name.data[1] > SR_ENTRY_SKIPPED) {
+            sr_work_spend(work, 2 + (2 * name.size + record->key.size) / SR_COST_UNIT_BYTES);
+        }
+    }
+    return failed;
+}
+
+static bool next_unique(struct sr_reader *list, struct sr_bytes *ret_name)
+{
+    while (sr_entry_list_next(list, ret_name)) {
+        if (ret_name->data[1] == SR_ENTRY_UNIQUE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sets owner->key to the record that has the entry @name, or makes it empty. */
+static int find_owner(struct sr_view *writer, struct sr_bytes name, struct sr_entry *owner,
+                      struct sr_err *err)
+{
+    SR_TRY(sr_entries_seek(writer, name, false, owner, err));
+    if (owner->is_stale || !sr_bytes_equal(sr_buf_bytes(&owner->name), name)) {
+        sr_buf_clear(&owner->key);
+    }
+    return SR_OK;
+}
+
+static void record_close(struct record *record)
+{
+    sr_buf_wipe(&record->list);
+}
+
+int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *state,
+                     struct sr_bytes key, const struct sr_version *version, struct sr_work *work,
+                     struct sr_index_conflict *ret, struct sr_err *err)
+{
+    SR_AUTO(record_close) struct record record = {.key = key};
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
+    struct coverage coverage;
+    *ret = (struct sr_index_conflict){0};
+    if (!find_coverage(state, key, &coverage)) {
+        return SR_OK;
+    }
+    sr_work_spend(work, 8 * sr_key_weight(key));
+    if (coverage.count > 0) {
+        SR_TRY(sr_view_value(writer, key, version, &value, err));
+        ret->id = extract(writer, &coverage, version, &value, &record, work);
+    }
+    struct sr_reader list = sr_reader_of(record.list.data, record.list.size);
+    for (struct sr_bytes name; ret->id == 0 && next_unique(&list, &name);) {
+        SR_TRY(find_owner(writer, name, &owner, err));
+        if (owner.key.size > 0 && !sr_bytes_equal(sr_buf_bytes(&owner.key), key)) {
+            ret->id = name.data[0];
+            ret->duplicate = SR_TAKE(owner.key);
+        }
+    }
+    return ret->id != 0
+               ? SR_OK
+               : sr_entries_set(writer, key, sr_buf_bytes(&record.list), &(size_t){0}, err);
+}
+
+int sr_index_remove(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
+{
+    struct coverage coverage;
+    if (!find_coverage(state_of(change), key, &coverage)) {
+        return SR_OK;
+    }
+    return sr_entries_set(change->view, key, (struct sr_bytes){0},
+                          change->cost != NULL ? &change->cost->obsolete_bytes : &(size_t){0}, err);
+}
+
+/* ---- Plans ---- */
+
+static size_t record_count(const struct sr_index_plan *plan)
+{
+    return plan->records.size / sizeof(struct record);
+}
+
+static struct record *records_of(const struct sr_index_plan *plan)
+{
+    return (void *)plan->records.data;
+}
+
+void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutRequest *put,
+                       uint32_t plain_size)
+{
+    struct sr_change *change = plan->change;
+    struct record record = {.key = sr_bytes_from(put->key), .is_put = true};
+    struct coverage coverage;
+    if (put->ignore_value || !find_coverage(state_of(change), record.key, &coverage)) {
+        return;
+    }
+    const struct sr_version version = {
+        .value_size = (uint32_t)put->value.len,
+        .plain_size = plain_size,
+        .encrypted = sr_subject_patterns_match(change->patterns, record.key, UINT32_MAX) > 0};
+    struct sr_work *work = &change->cost->work;
+    if (sr_version_plain_size(&version) / PARSED_BYTES_PER_UNIT >= work->left) {
+        work->left = 0; /* without parsing it first */
+    } else if (coverage.count > 0 && !plan->is_rejected) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+        sr_buf_append(&value, put->value.data, put->value.len);
+        plan->is_rejected = extract(change->view, &coverage, &version, &value, &record, work) != 0;
+    }
+    sr_buf_append(&plan->records, &record, sizeof(record));
+}
+
+void sr_index_plan_delete(struct sr_index_plan *plan, const struct sr_interval *keys)
+{
+    if (state_of(plan->change)->n_indexes == 0) {
+        return;
+    }
+    if (keys->end.size > 0) {
+        sr_buf_append(&plan->ranges, keys, sizeof(*keys));
+    } else {
+        sr_buf_append(&plan->records, &(struct record){.key = keys->begin}, sizeof(struct record));
+    }
+}
+
+static int compare_bytes(const void *a, const void *b)
+{
+    return sr_bytes_compare(*(const struct sr_bytes *)a, *(const struct sr_bytes *)b);
+}
+
+/* Whether the command replaces or deletes @key. A delete passes over hidden records. */
+static bool releases(const struct sr_index_plan *plan, struct sr_bytes key)
+{
+    if (sr_view_hides(plan->change->view, key) != NULL) {
+        return false;
+    }
+    if (bsearch(&key, records_of(plan), record_count(plan), sizeof(struct record), compare_bytes) !=
+        NULL) {
+        return true;
+    }
+    const struct sr_interval *ranges = (const void *)plan->ranges.data;
+    size_t count = plan->ranges.size / sizeof(*ranges);
+    sr_work_spend(&plan->change->cost->work, count * sr_key_weight(key) / RANGES_PER_UNIT);
+    for (size_t i = 0; i < count; i++) {
+        if (sr_interval_contains(&ranges[i], key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int find_duplicate(struct sr_index_plan *plan, bool *ret, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf claimed = {0};
+    SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
+    struct record *records = records_of(plan);
+    for (size_t i = 0; i < record_count(plan); i++) {
+        struct sr_reader list = sr_reader_of(records[i].list.data, records[i].list.size);
+        for (struct sr_bytes name; next_unique(&list, &name);) {
+            sr_buf_append(&claimed, &name, sizeof(name));
+        }
+    }
+    struct sr_bytes *names = (void *)claimed.data;
+    size_t count = claimed.size / sizeof(*names);
+    if (count == 0) {
+        return SR_OK;
+    }
+    qsort(names, count, sizeof(*names), compare_bytes);
+    qsort(records, record_count(plan), sizeof(*records), compare_bytes);
+    for (size_t i = 0; i < count && !*ret && plan->change->cost->work.left > 0; i++) {
+        SR_TRY(find_owner(plan->change->view, names[i], &owner, err));
+        *ret = (i > 0 && sr_bytes_equal(names[i - 1], names[i])) ||
+               (owner.key.size > 0 && !releases(plan, sr_buf_bytes(&owner.key)));
+    }
+    return SR_OK;
+}
+
+int sr_index_plan_check(struct sr_index_plan *plan, enum sr_api_error *ret_error,
+                        struct sr_err *err)
+{
+    bool has_duplicate = false;
+    if (record_count(plan) > 0 && !plan->is_rejected) {
+        SR_TRY(find_duplicate(plan, &has_duplicate, err));
+    }
+    *ret_error = plan->is_rejected ? SR_API_INDEX_VALUE
+                 : has_duplicate   ? SR_API_INDEX_DUPLICATE
+                                   : sr_cost_error(plan->change->cost);
+    return SR_OK;
+}
+
+int sr_index_plan_commit(struct sr_index_plan *plan, struct sr_err *err)
+{
+    for (size_t i = 0; i < record_count(plan); i++) {
+        const struct record *record = &records_of(plan)[i];
+        if (record->is_put) {
+            SR_TRY(sr_entries_set(plan->change->view, record->key, sr_buf_bytes(&record->list),
+                                  &plan->change->cost->obsolete_bytes, err));
+        }
+    }
+    return SR_OK;
+}
+
+void sr_index_plan_close(struct sr_index_plan *plan)
+{
+    for (size_t i = 0; i < record_count(plan); i++) {
+        record_close(&records_of(plan)[i]);
+    }
+    sr_buf_close(&plan->records);
+    sr_buf_close(&plan->ranges);
+}

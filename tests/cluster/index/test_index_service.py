@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the Index service with permissions, auditing, erasure, and every way in which a state is copied."""
+
+import concurrent.futures
+import http.client
+import json
+
+import grpc
+
+from harness import members
+from harness import messages as m
+from harness.audit import cluster as audited
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.erasure.cluster import call, erase, put, rejection, restore_new_cluster, send, start_with_subjects
+from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.investigator import Investigator
+
+NUMBER = "9434765919"
+
+
+def key(person):
+    return b"person/%d/Patient" % person
+
+
+def patient(number, padding=0):
+    return json.dumps({"text": "x" * padding, "identifier": [{"value": number}]}).encode()
+
+
+def load(node, people):
+    for at in range(0, len(people), 100):
+        send(node, m.TxnRequest(success=[m.RequestOp(request_put=m.PutRequest(key=key(i), value=patient(i)))
+                                         for i in people[at:at + 100]]))
+
+
+def status(node):
+    return send(node, m.IndexListRequest()).indexes[0]
+
+
+def create(node):
+    send(node, m.IndexCreateRequest(name="nhs", keys="person/*/Patient", field="identifier[*].value", unique=True))
+    wait_for(lambda: status(node).state != m.IndexStatus.BUILDING, "the build")
+
+
+def find(node, **options):
+    return [kv.key for kv in send(node, m.FindRequest(index="nhs", **options)).kvs]
+
+
+def is_taken(node, number):
+    return "unique index" in rejection(node, m.PutRequest(key=key(99999), value=patient(number)))
+
+
+def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    start_with_subjects(cluster)
+    node = cluster.followers()[0]
+    load(node, range(1500))
+    create(node)
+    cluster.etcdctl("put", key(1).decode(), patient(NUMBER, padding=8000).decode())  # is compressed
+    put(node, key(2), b"not JSON")
+    for each in cluster.nodes:
+        assert find(each, value=NUMBER) == [key(1)] and find(each, start="0", end="4") == [key(0), key(3)]
+        assert (status(each).records, status(each).skipped) == (1499, 1)
+
+    def register(person):
+        try:
+            return put(cluster.nodes[person % 3], key(person), patient("contested")) > 0
+        except grpc.RpcError as error:
+            assert error.code() == grpc.StatusCode.FAILED_PRECONDITION
+            return False
+
+    with concurrent.futures.ThreadPoolExecutor(9) as pool:
+        assert sum(pool.map(register, range(10, 19))) == 1
+
+    connection = http.client.HTTPSConnection("127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S,
+                                             context=cluster.tls_context(alpn=("http/1.1",)))
+    connection.request("POST", "/v3/strongroom/index/find", json.dumps({"index": "nhs", "value": NUMBER}))
+    assert len(json.load(connection.getresponse())["kvs"]) == 1
+    connection.close()
+
+    send(node, m.IndexDropRequest(name="nhs"))
+    wait_for(lambda: not send(node, m.IndexListRequest()).indexes, "the drop")
+    assert "no index" in rejection(node, m.FindRequest(index="nhs"))
+
+
+def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
+    node = one_node.nodes[0]
+    audited.configure([node])
+    one_node.pki.client("root")
+    start_with_subjects(one_node)
+    create(node)
+    load(node, range(1200))
+    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password", "role add care",
+                 "user grant-role app care", "role grant-permission care read person/5/ --prefix",
+                 "role grant-permission care read person/1150/ --prefix", "auth enable"):
+        one_node.strongroom(*line.split(), client="root")
+    one_node.caller = "root"
+    with node.channel(client="app") as channel:
+        first = call(channel, m.FindRequest(index="nhs", limit=1))
+        last = call(channel, m.FindRequest(index="nhs", limit=1, page_token=first.next_page_token))
+        assert [kv.key for kv in [*first.kvs, *last.kvs]] == [key(5), key(1150)] and not last.next_page_token
+        assert call(channel, m.FindRequest(index="nhs", value="6")) == call(channel, m.FindRequest(index="nhs", value="-1"))
+        assert call(channel, m.FindRequest(index="nhs", value="5")).kvs[0].value == patient(5)
+    for words, count in ((), 5), (("--key", key(5).decode()), 2), (("--key", key(1150).decode()), 1), (("--key", key(6).decode()), 0):
+        assert len(audited.search(one_node, "--operation", "index.find", *words, client="root")) == count
+    one_node.strongroom("role", "require-attribution", "care", "person/5/", "--prefix", client="root")
+    for number in "5", "-1":
+        assert "behalf" in one_node.strongroom("find", "nhs", "--", number, check=False).stderr
+
+
+def test_an_erased_value_is_in_no_log_and_no_backup(deployment):  # noqa: F811
+    cluster, node = deployment.cluster, deployment.nodes[0]
+    cluster.nodes = [node]
+    audited.configure([node])
+    start_with_subjects(cluster)
+    create(node)
+    put(node, key(2), patient("kept"))
+    before = send(node, m.PutRequest(key=key(1), value=patient(NUMBER)), metadata=m.with_id(1)).header.revision
+    assert find(node, value=NUMBER) == find(node, start=NUMBER, limit=1) == [key(1)] and is_taken(node, NUMBER)
+    rejection(node, m.FindRequest(index=NUMBER, value=NUMBER, end=NUMBER))
+    cluster.strongroom("backup", "create")
+    erase(cluster, "person/1/")
+    assert find(node) == [key(2)]
+    deployment.wait_backed_up()
+    assert NUMBER not in str(audited.search(cluster)) + node.log()
+    assert node.stop() == 0
+    investigator = Investigator(deployment.key).read_target(deployment.target)
+    investigator.read_node(node)
+    needles = {"key": key(1), "value": NUMBER.encode(), "entry": bytes(byte + 1 for byte in NUMBER.encode())}
+    assert investigator.finds(needles) == {"key"}
+
+    assert restore_new_cluster(deployment, "--at", before).returncode == 0
+    node = deployment.start()
+    assert find(node) == [key(2)] and is_taken(node, "kept")
+    put(node, key(3), patient(NUMBER))
+
+
+def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # noqa: F811
+    cluster, node = deployment.cluster, deployment.nodes[0]
+    cluster.nodes = [node]
+    start_with_subjects(cluster)
+    load(node, range(1500))
+    deployment.wait_backed_up()
+    duplicated = put(node, key(2), patient(1))
+    put(node, key(2), patient(2))
+    create(node)
+    put(node, key(3), patient(NUMBER))
+    deployment.wait_backed_up()
+    cluster.close()
+
+    assert restore_new_cluster(deployment, "--at", duplicated).returncode == 0
+    failed = status(deployment.start())
+    assert (failed.state, failed.failed_key, failed.duplicate_key) == (m.IndexStatus.FAILED, key(2), key(1))
+    assert ("index_failed", "nhs") in cluster.findings()
+
+    assert restore_new_cluster(deployment).returncode == 0
+    node = deployment.start()
+    cluster.strongroom("key", "rotate", "data", node.name)
+    cluster.wait_ready()
+    joined = cluster.new_node("n4", "z4", tmp_path / "token")  # it needs a snapshot
+    members.add(cluster, joined, "--token-file", tmp_path / "token")
+    joined.start()
+    wait_for(lambda: cluster.can_read(joined), "the new member to catch up")
+    for each in node, joined:
+        assert find(each, value=NUMBER) == [key(3)] and is_taken(each, 1499) and status(each).records == 1500
