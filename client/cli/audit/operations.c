@@ -11,6 +11,7 @@
 /* Operations that are not named after a command. */
 static const char events[] =
     "range,range_stream,watch,repeated,history.list,import,restore,restore.delete,"
+    "index.create,index.drop,index.find,"
     "audit.left_out,audit.read,backup.create,cluster.drain,lease.lease_time_to_live,"
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"
     "maintenance.hash_kv,maintenance.move_leader,maintenance.snapshot,node.attach,"
@@ -102,9 +103,9 @@ bool audit_operations_include_reads(const char *wanted)
 {
     bool includes = false;
     while (!includes && wanted != NULL) {
-        includes =
-            selects_any(take_name(&wanted),
-                        "range,range_stream,txn,watch,history.list,lease.lease_time_to_live");
+        includes = selects_any(
+            take_name(&wanted),
+            "range,range_stream,txn,watch,history.list,index.find,lease.lease_time_to_live");
     }
     return includes;
 }

@@ -103,8 +103,9 @@ def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
     for words, count in ((), 5), (("--key", key(5).decode()), 2), (("--key", key(1150).decode()), 1), (("--key", key(6).decode()), 0):
         assert len(audited.search(one_node, "--operation", "index.find", *words, client="root")) == count
     one_node.strongroom("role", "require-attribution", "care", "person/5/", "--prefix", client="root")
+    one_node.caller = "app"
     for number in "5", "-1":
-        assert "behalf" in one_node.strongroom("find", "nhs", "--", number, check=False).stderr
+        assert "behalf" in rejection(node, m.FindRequest(index="nhs", value=number))
 
 
 def test_an_erased_value_is_in_no_log_and_no_backup(deployment):  # noqa: F811

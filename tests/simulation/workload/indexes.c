@@ -68,13 +68,13 @@ static void change_index(struct member *leader, const Strongroom__V1__PolicyStat
     propose(leader, SR_COMMAND(POLICY, policy, &change));
 }
 
-/* A search for a planted bug spends no time here. */
+/* These commands have no user. A search for a planted bug spends no time here. */
 uint64_t indexes_next(const struct world *world)
 {
     const struct sr_policy *policy = &world->config.policy;
     bool is_active = (policy->audit.enabled || policy->erasure.subjects_count > 0) &&
-                     world->options.bugs == 0 && world->options.guards_off == 0 &&
-                     !world->clients.leaving;
+                     !world->options.users && world->options.bugs == 0 &&
+                     world->options.guards_off == 0 && !world->clients.leaving;
     return is_active ? world->indexes_at_ns : WORLD_NEVER;
 }
 
