@@ -1,249 +1,158 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Detects duplicate keys in a transaction. Working from the innermost level outward, each level
- * collects its puts as sorted keys and its deletes as spans sorted by start:
+ * Detects duplicate keys in a transaction, in O(n log n) time for any nesting.
  *
- *    1. Collect the level's own deletes.
- *    2. Compare each nested transaction, in order, with what is collected so far, and add it.
- *    3. Compare the level's own puts with everything.
- *
- * The two branches of a transaction are not compared with each other, because only one runs.
+ * Each write has a position in the request, and a mirror position, which it would have if every
+ * nested transaction listed its failure branch first. Two writes are in opposite branches, so that
+ * only one runs, exactly if these two orders disagree about them. One sweep in key order compares
+ * each put with the previous put of its key, and with the deletes that cover it.
  *
  * Two cases that etcd accepts are rejected here: a nested put followed by a later sibling's delete,
  * and a put combined with an open-ended delete (range_end "\0"). So no revision ever has two
  * versions of a key, which storage relies on.
- *
- * A level costs its own operations times those nested in it. client.max_txn_ops bounds the
- * operations along a path, so the total is at most that many times the size of the request.
  */
 #include "proto/txn_keys.h"
 
+#include <limits.h>
 #include <stdlib.h>
-#include <string.h>
+#include <sys/param.h>
 
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "proto/message.h"
 
-/* Keys from @begin up to @end. In the span of a single key both are that key. */
-struct span {
-    struct sr_bytes begin;
-    struct sr_bytes end;
-    bool inclusive; /* @end belongs to the span */
-    bool unbounded; /* there is no end */
+/* A put, or a bound of a delete. Points with the same key are visited in the order of `kind`. */
+struct point {
+    struct sr_bytes key;
+    enum point_kind { END_BEFORE, BEGIN, PUT, END_AFTER } kind;
+    int position;
 };
 
-/* The keys that a set of operations changes. */
-struct touched {
-    struct sr_bytes *puts; /* sorted, each once */
-    size_t put_count;
-    struct span *dels; /* sorted by begin */
-    size_t del_count;
+struct writes {
+    int count;
+    struct sr_buf points;
+    struct sr_buf steps; /* count + 1 ints: each mirror position minus the previous one */
 };
 
-static void touched_close(struct touched *touched)
+/* A node of a segment tree over positions: the mirror positions of the open deletes below it. */
+struct extremes {
+    int min, max;
+};
+
+static const struct extremes no_delete = {INT_MAX, INT_MIN};
+
+static void writes_close(struct writes *writes)
 {
-    sr_free(touched->puts);
-    sr_free(touched->dels);
-    *touched = (struct touched){0};
+    sr_buf_close(&writes->points);
+    sr_buf_close(&writes->steps);
 }
 
-static struct span span_of(const Etcdserverpb__DeleteRangeRequest *request)
+static void add_point(struct writes *writes, struct sr_bytes key, enum point_kind kind)
 {
-    struct span span = {.begin = sr_bytes_from(request->key),
-                        .end = sr_bytes_from(request->range_end)};
-    if (span.end.size == 0) {
-        span.end = span.begin;
-        span.inclusive = true;
-    } else if (span.end.size == 1 && span.end.data[0] == 0) {
-        span.unbounded = true;
+    const struct point point = {key, kind, writes->count};
+    sr_buf_append(&writes->points, &point, sizeof(point));
+}
+
+static void add_delete(struct writes *writes, const Etcdserverpb__DeleteRangeRequest *request)
+{
+    struct sr_bytes key = sr_bytes_from(request->key);
+    struct sr_bytes end = sr_bytes_from(request->range_end);
+    if (end.size == 0) {
+        add_point(writes, key, BEGIN);
+        add_point(writes, key, END_AFTER);
+    } else if (end.size == 1 && end.data[0] == 0) {
+        add_point(writes, key, BEGIN);
+    } else if (sr_bytes_compare(key, end) < 0) {
+        add_point(writes, key, BEGIN);
+        add_point(writes, end, END_BEFORE);
     }
-    return span;
 }
 
-static bool ends_before(const struct span *a, const struct span *b)
+/* SR_MESSAGE_DEPTH_MAX bounds the recursion. */
+static void collect(struct writes *writes, Etcdserverpb__RequestOp *const *ops, size_t count)
 {
-    if (a->unbounded || b->unbounded) {
-        return !a->unbounded;
-    }
-    int order = sr_bytes_compare(a->end, b->end);
-    return order < 0 || (order == 0 && !a->inclusive && b->inclusive);
-}
-
-/* Whether @key, which is not before the begin of @span, is in it. */
-static bool reaches(const struct span *span, struct sr_bytes key)
-{
-    if (span->unbounded) {
-        return true;
-    }
-    int order = sr_bytes_compare(key, span->end);
-    return order < 0 || (order == 0 && span->inclusive);
-}
-
-/* Whether both put the same key. */
-static bool puts_overlap(const struct touched *a, const struct touched *b)
-{
-    size_t i = 0;
-    size_t j = 0;
-    while (i < a->put_count && j < b->put_count) {
-        int order = sr_bytes_compare(a->puts[i], b->puts[j]);
-        if (order == 0) {
-            return true;
-        }
-        i += order < 0;
-        j += order > 0;
-    }
-    return false;
-}
-
-/* Whether any of @dels covers any of @puts. Both are sorted, so one pass is enough: of the spans
- * that begin before a key, only the one that ends last matters. */
-static bool puts_are_deleted(const struct touched *puts, const struct touched *dels)
-{
-    const struct span *furthest = NULL;
-    size_t next = 0;
-    for (size_t i = 0; i < puts->put_count; i++) {
-        struct sr_bytes key = puts->puts[i];
-        for (; next < dels->del_count; next++) {
-            const struct span *span = &dels->dels[next];
-            if (sr_bytes_compare(span->begin, key) > 0) {
-                break;
-            }
-            if (furthest == NULL || ends_before(furthest, span)) {
-                furthest = span;
-            }
-        }
-        if (furthest != NULL && reaches(furthest, key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void merge_puts(struct touched *into, const struct touched *from)
-{
-    if (from->put_count == 0) {
-        return;
-    }
-    struct sr_bytes *merged = sr_calloc(into->put_count + from->put_count, sizeof(struct sr_bytes));
-    size_t count = 0;
-    size_t i = 0;
-    size_t j = 0;
-    while (i < into->put_count || j < from->put_count) {
-        int order = i == into->put_count   ? 1
-                    : j == from->put_count ? -1
-                                           : sr_bytes_compare(into->puts[i], from->puts[j]);
-        merged[count++] = order <= 0 ? into->puts[i] : from->puts[j];
-        i += order <= 0;
-        j += order >= 0;
-    }
-    sr_free(into->puts);
-    into->puts = merged;
-    into->put_count = count;
-}
-
-static void merge_dels(struct touched *into, const struct touched *from)
-{
-    if (from->del_count == 0) {
-        return;
-    }
-    struct span *merged = sr_calloc(into->del_count + from->del_count, sizeof(struct span));
-    size_t count = 0;
-    size_t i = 0;
-    size_t j = 0;
-    while (i < into->del_count || j < from->del_count) {
-        bool first = j == from->del_count ||
-                     (i < into->del_count &&
-                      sr_bytes_compare(into->dels[i].begin, from->dels[j].begin) <= 0);
-        merged[count++] = first ? into->dels[i++] : from->dels[j++];
-    }
-    sr_free(into->dels);
-    into->dels = merged;
-    into->del_count = count;
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    return sr_bytes_compare(*(const struct sr_bytes *)a, *(const struct sr_bytes *)b);
-}
-
-static int compare_spans(const void *a, const void *b)
-{
-    return sr_bytes_compare(((const struct span *)a)->begin, ((const struct span *)b)->begin);
-}
-
-/* Collects the puts and deletes directly in @ops. Returns false if a key is put twice. */
-static bool collect_own(Etcdserverpb__RequestOp *const *ops, size_t count, struct touched *ret)
-{
-    ret->puts = sr_calloc(count, sizeof(struct sr_bytes));
-    ret->dels = sr_calloc(count, sizeof(struct span));
     for (size_t i = 0; i < count; i++) {
-        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            ret->puts[ret->put_count++] = sr_bytes_from(ops[i]->request_put->key);
-        } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-            ret->dels[ret->del_count++] = span_of(ops[i]->request_delete_range);
+        const Etcdserverpb__RequestOp *op = ops[i];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            add_point(writes, sr_bytes_from(op->request_put->key), PUT);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            add_delete(writes, op->request_delete_range);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            int success = writes->count;
+            collect(writes, op->request_txn->success, op->request_txn->n_success);
+            int failure = writes->count;
+            collect(writes, op->request_txn->failure, op->request_txn->n_failure);
+            int *steps = (void *)writes->steps.data; /* each branch moves by the other's size */
+            steps[success] += writes->count - failure;
+            steps[failure] -= writes->count - success;
+            steps[writes->count] += failure - success;
         }
+        writes->count++;
+        sr_buf_append(&writes->steps, &(int){1}, sizeof(int));
     }
-    qsort(ret->puts, ret->put_count, sizeof(struct sr_bytes), compare_keys);
-    qsort(ret->dels, ret->del_count, sizeof(struct span), compare_spans);
-    for (size_t i = 1; i < ret->put_count; i++) {
-        if (compare_keys(&ret->puts[i - 1], &ret->puts[i]) == 0) {
-            return false;
-        }
-    }
-    return true;
 }
 
-static bool collect_ops(Etcdserverpb__RequestOp *const *ops, size_t count, struct touched *ret);
-
-/* Add a nested transaction to what its level has collected. False when both change a key. */
-static bool collect_nested(const Etcdserverpb__TxnRequest *txn, struct touched *level)
+static int compare_points(const void *first, const void *second)
 {
-    struct touched success = {0};
-    struct touched failure = {0};
-    bool ok = collect_ops(txn->success, txn->n_success, &success) &&
-              collect_ops(txn->failure, txn->n_failure, &failure);
-    if (ok) {
-        merge_puts(&success, &failure);
-        ok = !puts_overlap(level, &success) && !puts_are_deleted(&success, level) &&
-             !puts_are_deleted(level, &success) && !puts_are_deleted(level, &failure);
-    }
-    if (ok) {
-        merge_puts(level, &success);
-        merge_dels(level, &success);
-        merge_dels(level, &failure);
-    }
-    touched_close(&success);
-    touched_close(&failure);
-    return ok;
+    const struct point *a = first;
+    const struct point *b = second;
+    int order = sr_bytes_compare(a->key, b->key);
+    order = order != 0 ? order : (int)a->kind - (int)b->kind;
+    return order != 0 ? order : a->position - b->position;
 }
 
-/* Collect what a branch puts and deletes. False when it changes a key twice; @ret must be closed
- * then, too. SR_MESSAGE_DEPTH_MAX bounds the recursion. */
-static bool collect_ops(Etcdserverpb__RequestOp *const *ops, size_t count, struct touched *ret)
+static void set_leaf(struct extremes *tree, size_t node, struct extremes value)
 {
-    struct touched own = {0};
-    bool ok = collect_own(ops, count, &own);
-    if (ok) {
-        merge_dels(ret, &own); /* first, regardless of their position */
+    for (tree[node] = value; node > 1; node /= 2) {
+        tree[node / 2] = (struct extremes){MIN(tree[node].min, tree[node ^ 1].min),
+                                           MAX(tree[node].max, tree[node ^ 1].max)};
     }
-    for (size_t i = 0; ok && i < count; i++) {
-        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            ok = collect_nested(ops[i]->request_txn, ret);
+}
+
+/* Whether an open delete is before the put at the leaf @node in both orders, or after it. */
+static bool is_deleted(const struct extremes *tree, size_t node, int mirror)
+{
+    for (; node > 1; node /= 2) {
+        if (node % 2 == 1 ? tree[node - 1].min < mirror : tree[node + 1].max > mirror) {
+            return true;
         }
     }
-    if (ok) {
-        ok = !puts_overlap(ret, &own) && !puts_are_deleted(&own, ret);
-        merge_puts(ret, &own);
-    }
-    touched_close(&own);
-    return ok;
+    return false;
 }
 
 bool sr_txn_has_duplicate_keys(Etcdserverpb__RequestOp *const *ops, size_t count)
 {
-    struct touched all = {0};
-    bool ok = collect_ops(ops, count, &all);
-    touched_close(&all);
-    return !ok;
+    SR_AUTO(writes_close) struct writes writes = {0};
+    sr_buf_append(&writes.steps, &(int){0}, sizeof(int));
+    collect(&writes, ops, count);
+    struct point *points = (void *)writes.points.data;
+    size_t point_count = writes.points.size / sizeof(*points);
+    if (point_count < 2) {
+        return false;
+    }
+    qsort(points, point_count, sizeof(*points), compare_points);
+    int *mirrors = (void *)writes.steps.data;
+    for (int i = 1; i < writes.count; i++) {
+        mirrors[i] += mirrors[i - 1];
+    }
+    size_t leaves = 1;
+    while (leaves < (size_t)writes.count) {
+        leaves *= 2;
+    }
+    SR_AUTO_PTR(sr_free) struct extremes *tree = sr_calloc(2 * leaves, sizeof(*tree));
+    for (size_t i = 0; i < 2 * leaves; i++) {
+        tree[i] = no_delete;
+    }
+    for (const struct point *at = points; at < points + point_count; at++) {
+        size_t leaf = leaves + (size_t)at->position;
+        int mirror = mirrors[at->position];
+        if (at->kind != PUT) {
+            set_leaf(tree, leaf, at->kind == BEGIN ? (struct extremes){mirror, mirror} : no_delete);
+        } else if (is_deleted(tree, leaf, mirror) ||
+                   (at > points && at[-1].kind == PUT && sr_bytes_equal(at[-1].key, at->key) &&
+                    mirrors[at[-1].position] < mirror)) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -341,6 +341,52 @@ static void duplicate_keys_across_levels(void **state)
                      SR_API_DUPLICATE_KEY);
 }
 
+/* Returns a random operation on the keys "a" to "p". Adds those that it may put and delete to the
+ * masks, and sets @conflicts by comparing it with the earlier operations of its branch. */
+static Etcdserverpb__RequestOp *random_op(unsigned *seed, int depth, unsigned masks[2],
+                                          bool *conflicts)
+{
+    unsigned own[2] = {0};
+    int kind = rand_r(seed) % (depth > 0 ? 10 : 4);
+    int first = rand_r(seed) % 16;
+    int count = rand_r(seed) % 4;
+    char *keys = zalloc(4);
+    keys[0] = (char)('a' + first);
+    keys[2] = (char)('a' + first + count);
+    Etcdserverpb__RequestOp *op = kind < 2    ? put(keys)
+                                  : kind == 2 ? del(keys, SINGLE)
+                                  : kind == 3 ? del(keys, text(keys + 2))
+                                              : nest(txn_new());
+    own[kind >= 2] = (kind < 3 ? 1U : kind == 3 ? (1U << count) - 1 : 0) << first;
+    for (int side = 0; kind > 3 && side < 2; side++) {
+        unsigned branch[2] = {0};
+        for (int left = rand_r(seed) % 4; left > 0; left--) {
+            Etcdserverpb__RequestOp *inner = random_op(seed, depth - 1, branch, conflicts);
+            (side == 0 ? then : otherwise)(op->request_txn, inner);
+        }
+        own[0] |= branch[0];
+        own[1] |= branch[1];
+    }
+    *conflicts |= (own[0] & (masks[0] | masks[1])) != 0 || (own[1] & masks[0]) != 0;
+    masks[0] |= own[0];
+    masks[1] |= own[1];
+    return op;
+}
+
+static void duplicate_keys_match_a_model(void **state)
+{
+    unsigned seed = 1;
+    int duplicates = 0;
+    for (int i = 0; i < 20000; i++) {
+        bool expected = false;
+        Etcdserverpb__RequestOp *op = random_op(&seed, 4, (unsigned[2]){0}, &expected);
+        assert_int_equal(is_duplicate(op, range("k")), expected);
+        duplicates += expected;
+        reset(state);
+    }
+    assert_in_range(duplicates, 2000, 18000);
+}
+
 static void transactions_are_classified(void **state)
 {
     (void)state;
@@ -372,6 +418,7 @@ int main(void)
         cmocka_unit_test_teardown(operations_are_checked_one_by_one, reset),
         cmocka_unit_test_teardown(duplicate_keys_in_one_level, reset),
         cmocka_unit_test_teardown(duplicate_keys_across_levels, reset),
+        cmocka_unit_test_teardown(duplicate_keys_match_a_model, reset),
         cmocka_unit_test_teardown(transactions_are_classified, reset),
     };
     sr_arena_init(&arena, (size_t)64 * 1024 * 1024);
