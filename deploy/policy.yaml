@@ -42,10 +42,10 @@ encryption:
 # Limits on requests and identities.
 client:
   # The largest write that the cluster accepts, 65536 to 3670016 (etcd's --max-request-bytes).
-  # Kubernetes can send objects of up to 3 MiB.
+  # Kubernetes can send objects of up to 3 MiB. `strongroom cluster init` writes 3670016.
   max_request_bytes: 1572864
   # The most operations in a branch of a transaction, and the most comparisons, 128 to 4096 (etcd's
-  # --max-txn-ops).
+  # --max-txn-ops). `strongroom cluster init` writes 4096.
   max_txn_ops: 128
   # How much one identity may take of the space that the others leave, up to 99
   # (docs/operations/shares.md). 0 turns off all limits per identity, including those on time.

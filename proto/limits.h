@@ -45,8 +45,9 @@
 /* The same for a command that is being applied. No command of SR_BATCH_BYTES_MAX can take more: a
  * packed byte takes less than 140 bytes of memory. */
 #define SR_APPLY_UNPACK_BYTES_MAX (640 * 1024 * 1024)
-/* A response stored for deduplication. For larger ones, only the request ID is stored. */
-#define SR_DEDUP_RESULT_BYTES_MAX (16 * 1024)
+/* A response stored for deduplication. For larger ones, only the request ID is stored. It fits
+ * that of SR_TXN_OPS_CEILING puts or deletes, at up to 15 bytes each. */
+#define SR_DEDUP_RESULT_BYTES_MAX (64 * 1024)
 /* Maximum number of request IDs kept for deduplication: ten minutes at 10,000 requests per second,
  * at about 32 bytes of memory each. Beyond that, requests with new IDs are rejected. */
 #define SR_DEDUP_TIMED_ENTRIES_MAX (1 << 23)

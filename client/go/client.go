@@ -5,6 +5,7 @@
 package strongroom
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -33,7 +34,8 @@ func (c *Client) checkUnwrapped() error {
 }
 
 // New creates a client with an [Interceptor]. Unless config sets DialKeepAliveTime, it also enables keepalives, so
-// that the client leaves a silent node.
+// that the client leaves a silent node. MaxCallSendMsgSize defaults to 4 MiB, which fits any request that a cluster
+// accepts.
 func New(config clientv3.Config) (*Client, error) {
 	return NewWith(config, &Interceptor{})
 }
@@ -42,6 +44,7 @@ func New(config clientv3.Config) (*Client, error) {
 func NewWith(config clientv3.Config, interceptor *Interceptor) (*Client, error) {
 	config.DialOptions = append(slices.Clip(config.DialOptions), grpc.WithChainUnaryInterceptor(interceptor.Unary),
 		grpc.WithChainStreamInterceptor(interceptor.Stream))
+	config.MaxCallSendMsgSize = cmp.Or(config.MaxCallSendMsgSize, 4<<20)
 	if config.DialKeepAliveTime == 0 {
 		config.DialKeepAliveTime, config.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
 	}

@@ -199,7 +199,7 @@ void strongroom_txn_else(struct strongroom_txn *txn);
  * - Options: fence (counts as one operation), repeat.
  * - Result: succeeded, revision, and a response for each operation that ran.
  * - INVALID: it has more conditions, or more operations in a branch, than the cluster's
- *   client.max_txn_ops (128 by default). */
+ *   client.max_txn_ops (128 by default, and 4,096 after `strongroom cluster init`). */
 enum strongroom_code strongroom_commit(struct strongroom *client, const struct strongroom_txn *txn,
                                        const struct strongroom_options *options,
                                        const struct strongroom_result **ret);

@@ -10,6 +10,7 @@
 #include "base/duration.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "proto/limits.h"
 #include "proto/subject.h"
 
 const struct command_option policy_options[] = {
@@ -63,6 +64,8 @@ static void print_list(const struct policy_list *list, FILE *out)
 
 void record_policy_print(const struct record_policy *policy, FILE *out)
 {
+    fprintf(out, "client:\n  max_request_bytes: %d\n  max_txn_ops: %d\n", SR_REQUEST_BYTES_CEILING,
+            SR_TXN_OPS_CEILING);
     fprintf(out, "audit:\n  enabled: %s\n  read_prefixes: ", policy->audit ? "true" : "false");
     print_list(&policy->reads, out);
     fputs(" # prefixes of the keys whose reads are recorded\n", out);

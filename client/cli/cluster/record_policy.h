@@ -28,7 +28,7 @@ struct record_policy {
 /* Reads policy_options into @policy. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE.
  */
 int record_policy_parse(const struct command_context *ctx, struct record_policy *policy);
-/* Prints the `audit` and `erasure` sections of a node's configuration. */
+/* Prints the `client`, `audit`, and `erasure` sections of a policy. */
 void record_policy_print(const struct record_policy *policy, FILE *out);
 
 #endif

@@ -13,7 +13,8 @@
 #include "client/cli/util/input.h"
 #include "proto/limits.h"
 
-#define TEXT_BYTES_MAX ((size_t)4 * 1024 * 1024)
+/* An escaped byte takes up to six. */
+#define TEXT_BYTES_MAX ((size_t)7 * SR_REQUEST_BYTES_CEILING)
 /* The largest transaction that a cluster can accept has fewer: 5 words for each condition, and 3
  * for each operation of two branches. */
 #define WORDS_MAX ((size_t)12 * SR_TXN_OPS_CEILING)
@@ -34,13 +35,23 @@ struct script {
 
 /* ---- Words ---- */
 
+/* Returns the string that starts at @at, with its quotes. The parser scans all that it is given. */
+static struct sr_bytes quoted_word(struct sr_bytes text, size_t at)
+{
+    size_t end = at + 1;
+    while (end < text.size && text.data[end] != '"') {
+        end += text.data[end] == '\\' ? 2 : 1;
+    }
+    return (struct sr_bytes){text.data + at, (end < text.size ? end + 1 : text.size) - at};
+}
+
 static int split_words(struct sr_bytes text, json_t *words, struct sr_err *err)
 {
     for (size_t at = 0, size = 0; at < text.size; at += size) {
         size = 1;
         if (text.data[at] == '"') {
             struct sr_json_tree tree;
-            if (sr_json_parse((struct sr_bytes){text.data + at, text.size - at}, &tree, err) !=
+            if (sr_json_parse(quoted_word(text, at), &tree, err) !=
                 SR_OK) {
                 return sr_err_prefix(err, "word %zu", json_array_size(words) + 1);
             }

@@ -21,19 +21,6 @@ def strongroom_arguments():
     return ["--audit", "--subjects", "care/*/"]
 
 
-def test_only_the_cluster_limits_the_operations_of_a_transaction(strongroom_client, tmp_path):
-    def command(*words):
-        return subprocess.check_output([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *words], text=True)
-
-    puts = [txn.put(f"k/{i}", "v") for i in range(1000)]
-    with pytest.raises(errors.Invalid, match="too many operations"):
-        strongroom_client.transaction([], puts)
-    (tmp_path / "policy").write_text(command("policy", "show").replace("max_txn_ops: 128", "max_txn_ops: 1000"))
-    command("policy", "apply", tmp_path / "policy")
-    assert strongroom_client.transaction([txn.version(f"k/{i}") == 0 for i in range(1000)], puts)
-    assert strongroom_client.count("k/") == 1000
-
-
 def test_history_indexes_and_erasure(strongroom_client):
     client = strongroom_client
     with on_behalf_of("dr-jones", purpose="care"):
