@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Recognizes the keys that blobs and indexes add to a record (docs/formats/blob.md and index.md).
+ * Recognizes the keys that blobs add to a record (docs/formats/blob.md).
  * Clients write them with ordinary operations. Thread-safe.
  */
 #ifndef SR_PROTO_RESERVED_KEYS_H
@@ -10,9 +10,7 @@
 
 #include "base/buf.h"
 
-#define SR_BLOB_INFIX        "/.sr-blob/"
-#define SR_INDEX_LINK_INFIX  "/.sr-index/"
-#define SR_INDEX_ENTRY_INFIX "/.sr-entry/"
+#define SR_BLOB_INFIX "/.sr-blob/"
 /* Hexadecimal digits of an upload ID or of an indexed value's hash, and of a chunk's number. */
 #define SR_RESERVED_ID_DIGITS 32
 #define SR_BLOB_CHUNK_DIGITS  8
@@ -47,23 +45,6 @@ static inline bool sr_key_is_blob_chunk(struct sr_bytes key)
     return key.size > SR_BLOB_CHUNK_DIGITS &&
            sr_key_is_upload_marker((struct sr_bytes){key.data, key.size - SR_BLOB_CHUNK_DIGITS}) &&
            sr_is_lowercase_hex(key.data + key.size - SR_BLOB_CHUNK_DIGITS, SR_BLOB_CHUNK_DIGITS);
-}
-
-/* If @key is an index link, returns true and the two parts of its entry's key, which is @ret_head
- * followed by @ret_record. Both point into @key. */
-static inline bool sr_key_is_index_link(struct sr_bytes key, struct sr_bytes *ret_head,
-                                        struct sr_bytes *ret_record)
-{
-    const size_t infix_size = strlen(SR_INDEX_LINK_INFIX);
-    const uint8_t *infix = sr_key_ends_with_id(key, SR_INDEX_ENTRY_INFIX)
-                               ? memmem(key.data, key.size, SR_INDEX_LINK_INFIX, infix_size)
-                               : NULL;
-    if (infix == NULL) {
-        return false;
-    }
-    *ret_record = (struct sr_bytes){key.data, (size_t)(infix - key.data)};
-    *ret_head = (struct sr_bytes){infix + infix_size, key.size - ret_record->size - infix_size};
-    return sr_key_ends_with_id(*ret_head, SR_INDEX_ENTRY_INFIX);
 }
 
 #endif

@@ -15,6 +15,7 @@ add_executable(strongroom
     encryption/issued.c encryption/renew.c
     erasure/erase.c erasure/erase_list.c erasure/erase_print.c
     history/history.c
+    index/find.c index/index.c
     kv/blob.c kv/export.c kv/export_subject.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
     lease/lease.c
     lock/child.c lock/lock.c lock/supervisor.c

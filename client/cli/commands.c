@@ -26,8 +26,9 @@ static const struct {
     const struct command *lists[16];
 } sections[] = {
     {"Records",
-     {kv_commands, history_commands, txn_commands, blob_commands, watch_commands, lease_commands,
-      lock_commands, export_commands, import_commands, erase_commands}},
+     {kv_commands, find_commands, index_commands, history_commands, txn_commands, blob_commands,
+      watch_commands, lease_commands, lock_commands, export_commands, import_commands,
+      erase_commands}},
     {"Security",
      {policy_commands, pending_commands, dictionary_commands, user_commands, role_commands,
       auth_commands, audit_commands, report_commands, keygen_commands, rotation_commands,

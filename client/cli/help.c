@@ -15,7 +15,7 @@ static const char exit_codes[] =
     "1\tthe command failed or was rejected\n"
     "2\tinvalid command line, setting, or input\n"
     "3\trecord, lease, or profile not found\n"
-    "4\ta condition was not met, or the lock is held\n"
+    "4\ta condition was not met, a unique index has the value, or the lock is held\n"
     "5\toutcome unknown: the change may have been applied, or may still be; or an audit search is "
     "incomplete\n"
     "6\tthe lock or lease was lost\n"

@@ -33,15 +33,11 @@ func TestSharedVectors(t *testing.T) {
 			Manifest              string   `json:"manifest_hex"`
 			Digest                string   `json:"digest_hex"`
 		}
-		Indexes []struct {
-			Name, Value, Key, Entry, Link string
-			Secret                        string `json:"secret_hex"`
-		}
 		InvalidManifests []string `json:"invalid_manifests_hex"`
 		InvalidKeys      []string `json:"invalid_keys"`
 	}
 	equal(t, json.Unmarshal(must(os.ReadFile("../../docs/formats/vectors.json")), &vectors), nil)
-	equal(t, len(vectors.Blobs)*len(vectors.Indexes)*len(vectors.InvalidManifests)*len(vectors.InvalidKeys) > 0, true)
+	equal(t, len(vectors.Blobs)*len(vectors.InvalidManifests)*len(vectors.InvalidKeys) > 0, true)
 	for _, v := range vectors.Blobs {
 		m := &manifest{id: [16]byte(must(hex.DecodeString(v.ID))), chunkSize: v.ChunkSize}
 		var keys []string
@@ -53,11 +49,6 @@ func TestSharedVectors(t *testing.T) {
 		equal(t, hex.EncodeToString(m.encode()), v.Manifest)
 		info := must(decodeManifest(m.encode())).info(0)
 		equal(t, info, BlobInfo{int64(len(v.Data)), 0, [32]byte(must(hex.DecodeString(v.Digest)))})
-	}
-	for _, v := range vectors.Indexes {
-		head := must(Term{Index{v.Name, must(hex.DecodeString(v.Secret))}, v.Value}.head())
-		equal(t, head+v.Key, v.Entry)
-		equal(t, v.Key+linkInfix+head, v.Link)
 	}
 	for _, text := range vectors.InvalidManifests {
 		_, err := decodeManifest(must(hex.DecodeString(text)))

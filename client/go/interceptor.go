@@ -95,7 +95,7 @@ func (i *Interceptor) Unary(ctx context.Context, method string, request, reply a
 	send := func(ctx context.Context) error {
 		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
 	}
-	if strings.HasPrefix(method, "/strongroom.v1.History/") || method == methodErasureQuery ||
+	if strings.HasPrefix(method, "/strongroom.v1.History/") || method == methodErasureQuery || method == methodFind ||
 		ctx.Value(idempotentKey{}) != nil {
 		return i.retry(ctx, send, isTransient)
 	}
@@ -185,6 +185,8 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 	switch code := status.Code(err); {
 	case code == codes.AlreadyExists && mentions(err, []string{"took effect"}):
 		return ErrResponseLost
+	case mentions(err, []string{ErrDuplicate.Error()}):
+		return ErrDuplicate
 	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange || wasCanceled(err):
 		return err // only the state machine returns these, after it has checked the ID
 	default:

@@ -2,7 +2,8 @@
 
 // These tests need a node. tests/clients/test_go.py runs them, or:
 //
-//	strongroom dev --audit --subjects 'person/*/' -- go test
+//	strongroom dev --audit --subjects 'person/*/' -- bash
+//	strongroom index create n --keys 'person/*/' --field n --unique && go test
 
 package strongroom
 
@@ -31,8 +32,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-var testIndex = Index{"index/number", []byte(strings.Repeat("s", 32))}
-
 func withNode(t *testing.T, config clientv3.Config) clientv3.Config {
 	if os.Getenv("STRONGROOM_DEV_DIR") == "" {
 		t.Skip("not running under `strongroom dev`")
@@ -51,8 +50,9 @@ func connectWith(t *testing.T, config clientv3.Config) (*Client, context.Context
 	return client, t.Context()
 }
 
-func found(ctx context.Context, client *Client, value string, revision int64) (keys []string) {
-	for record, err := range client.Lookup(ctx, Term{testIndex, value}, revision) {
+func found(ctx context.Context, client *Client, query Query) (keys []string) {
+	query.Index = "n"
+	for record, err := range client.Find(ctx, query) {
 		keys = append(keys, string(must(record, err).Key))
 	}
 	return keys
@@ -98,17 +98,32 @@ func TestHistoryAndTime(t *testing.T) {
 
 func TestIndexes(t *testing.T) {
 	client, ctx := connect(t)
-	var revision int64
-	for i := range lookupPage + 1 {
-		revision = must(client.PutIndexed(ctx, fmt.Sprintf("many/%02d", i), "v", []Term{{testIndex, "a"}, {testIndex, "a"}}))
+	for i := range 10 {
+		must(client.Put(ctx, fmt.Sprintf("person/i%d/%d", i%2, i), fmt.Sprintf(`{"n":%d}`, 10+i)))
 	}
-	must(client.PutIndexed(ctx, "many/00", "v", []Term{{testIndex, "b"}}))
-	equal(t, must(client.DeleteIndexed(ctx, "many/01")), true)
-	equal(t, len(found(ctx, client, "a", revision)), lookupPage+1)
-	equal(t, len(found(ctx, client, "a", 0)), lookupPage-1)
-	equal(t, count(ctx, client, must(Term{testIndex, "a"}.head())), lookupPage-1)
-	must(client.Put(ctx, must(Term{testIndex, "b"}.head())+"many/02", "")) // an entry without a link
-	equal(t, fmt.Sprint(found(ctx, client, "b", 0)), "[many/00]")
+	_, err := client.Put(ctx, "person/i2/0", `{"n":13}`)
+	equal(t, err, ErrDuplicate)
+	equal(t, fmt.Sprint(found(ctx, client, Query{Value: "13"}), found(ctx, client, Query{})), "[person/i1/3] []")
+	query := Query{Range: &Range{"13", "19"}, Prefix: "person/i1/", Descending: true, PageSize: 2}
+	equal(t, fmt.Sprint(found(ctx, client, query)), "[person/i1/7 person/i1/5 person/i1/3]")
+	equal(t, len(must(first(client.Find(ctx, Query{Index: "n", Value: "13", KeysOnly: true}))).Value), 0)
+	_, err = first(client.Find(ctx, Query{Index: "other"}))
+	equal(t, status.Code(err), codes.NotFound)
+}
+
+func TestLargestTransaction(t *testing.T) {
+	client, ctx := connect(t)
+	for version := range 2 {
+		var conditions []clientv3.Cmp
+		var puts []clientv3.Op
+		for i := range 4096 {
+			key := fmt.Sprintf("person/large/%04d", i)
+			conditions = append(conditions, clientv3.Compare(clientv3.Version(key), "=", version))
+			puts = append(puts, clientv3.OpPut(key, fmt.Sprintf(`{"n":"%d-%04d","text":"%820s"}`, version, i, "")))
+		}
+		equal(t, must(client.Txn(ctx).If(conditions...).Then(puts...).Commit()).Succeeded, true)
+	}
+	equal(t, fmt.Sprint(found(ctx, client, Query{Value: "1-4095"})), "[person/large/4095]")
 }
 
 type readerFunc func([]byte) (int, error)
@@ -162,16 +177,16 @@ func TestUploadWithLostChunk(t *testing.T) {
 func TestErasure(t *testing.T) {
 	client, ctx := connect(t)
 	must(client.PutBlob(ctx, "person/1/letter", strings.NewReader("Dear patient")))
-	revision := must(client.PutIndexed(ctx, "person/1/profile", "v", []Term{{testIndex, "1"}}))
+	revision := must(client.Put(ctx, "person/1/profile", `{"n":1}`)).Header.Revision
 	erasure := must(client.Erase(ctx, "person/1/", "requested"))
 	equal(t, erasure.State == ErasureHidden && erasure.Due.After(time.Now()), true)
 	equal(t, must(client.Erasure(ctx, "person/1/")), erasure)
-	equal(t, len(found(ctx, client, "1", revision)), 0)
+	equal(t, len(found(ctx, client, Query{Value: "1"})), 0)
 	_, err := client.OpenBlob(ctx, "person/1/letter", revision)
 	equal(t, err, ErrNotFound)
 	equal(t, client.CancelErasure(ctx, "person/1/", "a mistake"), nil)
 	equal(t, must(client.Erasure(ctx, "person/1/")), Erasure{})
-	equal(t, len(found(ctx, client, "1", 0)), 1)
+	equal(t, len(found(ctx, client, Query{Value: "1"})), 1)
 }
 
 func TestNoCallLeavesANamespace(t *testing.T) {
@@ -187,7 +202,7 @@ func TestNoCallLeavesANamespace(t *testing.T) {
 	errorOf := func(_ any, err error) error { return err }
 	for _, err := range []error{errorOf(client.Erase(ctx, "person/2/", "r")), errorOf(client.Erasure(ctx, "person/2/")),
 		client.CancelErasure(ctx, "person/2/", "r"), errorOf(first(client.History(ctx, "person/2/plan"))),
-		errorOf(client.PutIndexed(ctx, "k", "v", nil)), errorOf(first(client.Lookup(ctx, Term{testIndex, "1"}, 0)))} {
+		errorOf(first(client.Find(ctx, Query{Index: "n", Value: "1"})))} {
 		equal(t, err, ErrWrapped)
 	}
 	equal(t, must(plain.Get(ctx, "person/2/plan")).Count, 1)
@@ -354,7 +369,5 @@ func TestAcrossLanguages(t *testing.T) {
 		t.Skip("only tests/clients/test_go.py runs this")
 	}
 	equal(t, bytes.Equal(must(io.ReadAll(must(client.OpenBlob(ctx, "from-c/blob", 0)))), pattern()), true)
-	equal(t, fmt.Sprint(found(ctx, client, "c", 0)), "[from-c/record]")
 	must(client.PutBlob(ctx, "from-go/blob", bytes.NewReader(pattern())))
-	must(client.PutIndexed(ctx, "from-c/record", "changed", []Term{{testIndex, "go"}}))
 }

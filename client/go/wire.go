@@ -16,6 +16,7 @@ import (
 const (
 	methodRevisionAt    = "/strongroom.v1.History/RevisionAt"
 	methodHistory       = "/strongroom.v1.History/List"
+	methodFind          = "/strongroom.v1.Index/Find"
 	methodErase         = "/strongroom.v1.Erasure/Erase"
 	methodErasureCancel = "/strongroom.v1.Erasure/Cancel"
 	methodErasureQuery  = "/strongroom.v1.Erasure/Query"

@@ -29,6 +29,7 @@ static const struct {
     CODE(DENIED, "have an administrator grant a role that permits this"),
     CODE(COMPACTED, "read the current keys, and continue from that revision"),
     CODE(EXPIRED, "stop the work that the lease or lock protected, and acquire a new one"),
+    CODE(DUPLICATE, "nothing has changed: correct the value, or look up the other record"),
     CODE(REJECTED, "nothing has changed: fix the cause, and try again"),
     CODE(LIMIT, "reduce concurrency, or raise the limit"),
     CODE(NO_MEMORY, "free some memory or descriptors, and try again"),

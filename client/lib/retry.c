@@ -131,6 +131,8 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     case SR_API_NO_SPACE: /* etcd may have applied the write; in Strongroom, only one node may be
                              full */
         return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? RETRYABLE | AVOID_NODE : 0);
+    case SR_API_INDEX_DUPLICATE: /* it is stored with the request ID */
+        return NO_EFFECT | (call_has(call, CALL_HAS_ID) ? DEFINITIVE : 0);
     case SR_API_NOT_ENOUGH_STARTED:
         return NO_EFFECT;
     case SR_API_RESULT_NOT_STORED:
@@ -153,6 +155,9 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     }
     if (error == SR_API_REQUEST_CANCELED) {
         return STRONGROOM_CANCELLED;
+    }
+    if (error == SR_API_INDEX_DUPLICATE) {
+        return STRONGROOM_DUPLICATE;
     }
     switch (grpc_code) {
     case SR_GRPC_INVALID_ARGUMENT:

@@ -419,34 +419,19 @@ enum strongroom_code strongroom_blob_delete(struct strongroom *client, struct st
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
 
-/* ---- Indexes find records by a second field. They store only keyed hashes of its values, and are
- * erased with the record's subject. See docs/formats/index.md for what they still reveal. ---- */
+/* ---- Indexes, which `strongroom index create` defines. The cluster updates them with every write.
+ * A write that violates a unique index fails with DUPLICATE. ---- */
 
-/* Writes a record, and makes @terms the only values by which indexes find it, in one transaction.
- * A plain put or update keeps a record's terms.
- * - Options: lease, fence, repeat (as in "Records").
- * - Result: revision. */
-enum strongroom_code strongroom_indexed_put(struct strongroom *client, struct strongroom_bytes key,
-                                            struct strongroom_bytes value,
-                                            const struct strongroom_term *terms, size_t term_count,
-                                            const struct strongroom_options *options,
-                                            const struct strongroom_result **ret);
-/* Deletes a record and its terms.
- * - Options: fence, repeat (as in "Records").
- * - Result: count (0 or 1), revision. */
-enum strongroom_code strongroom_indexed_delete(struct strongroom *client,
-                                               struct strongroom_bytes key,
-                                               const struct strongroom_options *options,
-                                               const struct strongroom_result **ret);
-/* Reads the records that have @term, in key order, starting after the key @after (empty: at the
- * first). The caller needs read permission for the index and for all of these records.
- * - Options: revision, STALE, limit (at most 64, the default).
- * - Result: records (may be none), revision, more. With more, call it again after the last key.
- * - Errors: COMPACTED. */
-enum strongroom_code strongroom_lookup(struct strongroom *client, struct strongroom_term term,
-                                       struct strongroom_bytes after,
-                                       const struct strongroom_options *options,
-                                       const struct strongroom_result **ret);
+/* Reads one page of the matching records that the caller may read, in the order of their indexed
+ * values. Each page is linearizable, and may be shorter than the limit, or even empty. While `more`
+ * is set, call it again with the result's page_token, which contains an indexed value.
+ * - Options: limit (default 100, at most 1,000), DESCENDING, KEYS_ONLY.
+ * - Result: records, more, page_token, revision.
+ * - Errors: NOT_FOUND if the index does not exist; REJECTED until it is built. */
+enum strongroom_code strongroom_find(struct strongroom *client,
+                                     const struct strongroom_query *query,
+                                     const struct strongroom_options *options,
+                                     const struct strongroom_result **ret);
 /* Returns whether @key belongs to a blob's chunks or to an index. Skip such keys in a listing. */
 bool strongroom_key_is_reserved(struct strongroom_bytes key);
 

@@ -30,7 +30,7 @@ enum strongroom_code {
         1,                        /* the write may take or have taken effect: see "Exactly once" */
     STRONGROOM_RESPONSE_LOST = 2, /* executed once, but the response was not kept */
     STRONGROOM_END = 3,           /* end of stream */
-    STRONGROOM_NOT_FOUND = 4,     /* no such key, lease or leader */
+    STRONGROOM_NOT_FOUND = 4,     /* no such key, lease, leader, or index */
     STRONGROOM_TIMEOUT = 5,       /* the deadline expired */
     STRONGROOM_UNAVAILABLE = 6,   /* no node is available, and the call was not to wait */
     STRONGROOM_INVALID = 7,       /* invalid argument */
@@ -45,7 +45,8 @@ enum strongroom_code {
         15, /* the application canceled the call, or closed its stream or client */
     STRONGROOM_PROTOCOL = 16, /* the server's response is invalid */
     STRONGROOM_REPLACED = 17, /* another cluster has replaced this one: see "Replacement" */
-    STRONGROOM_CORRUPT = 18   /* a blob's chunk does not match its digest */
+    STRONGROOM_CORRUPT = 18,  /* a blob's chunk does not match its digest */
+    STRONGROOM_DUPLICATE = 19 /* another record has this value in a unique index */
 };
 
 /* A byte string. It is not NUL-terminated: print it with "%.*s". */
@@ -179,18 +180,16 @@ struct strongroom_blob_info {
     uint8_t digest[32];   /* the SHA-256 of the SHA-256 hashes of its chunks */
 };
 
-struct strongroom_index {
-    struct strongroom_bytes name;   /* such as "index/nhs": its entries are under "@name/" */
-    struct strongroom_bytes secret; /* 32 or more random bytes; store them outside the cluster */
+/* A lookup in an index. Values are UTF-8: "42" finds both the string and the number. */
+struct strongroom_query {
+    const char *index;
+    const char *value;                  /* NULL: all values from start to end */
+    const char *start;                  /* inclusive; NULL: no bound */
+    const char *end;                    /* exclusive; NULL: no bound */
+    struct strongroom_bytes prefix;     /* only keys that begin with it */
+    struct strongroom_bytes page_token; /* of the previous page */
+    uint64_t reserved[2];
 };
-
-/* A value by which an index finds a record. */
-struct strongroom_term {
-    const struct strongroom_index *index;
-    struct strongroom_bytes value;
-};
-
-#define STRONGROOM_TERMS_MAX 16 /* of one record */
 
 enum strongroom_erasure_state {
     STRONGROOM_ERASURE_NONE = 0,       /* none was requested, or it was canceled */

@@ -27,7 +27,7 @@ def env(tmp_path_factory):
 
 @contextlib.contextmanager
 def care_service(env):
-    with running(EXAMPLES / "care-service", "0", env={**env, "CARE_INDEX_SECRET": 32 * "s"}) as process:
+    with running(EXAMPLES / "care-service", "0", env=env) as process:
         yield process.stdout.readline().strip() + "/people"
         process.terminate()
         assert process.wait() == 0
@@ -119,9 +119,11 @@ def test_a_person_is_found_by_number_until_erased(people, env):
     assert http_request(f"{people}/flo/letters/scan-1", "PUT", letter) == (201, {"size": len(letter)})
     with urllib.request.urlopen(f"{people}/flo/letters/scan-1") as response:
         assert response.read() == letter
+    run(STRONGROOM, *"index create care-number --keys care/ --field number --unique".split(), env=env)
     for number in (b"111", b"943"):
         assert http_request(f"{people}/flo/number", "PUT", number)[0] == 200
     assert [http_request(search, "POST", number)[1]["people"] for number in (b"111", b"943")] == [[], ["flo"]]
+    assert [http_request(f"{people}/gus/number", "PUT", number)[0] for number in (b"943", b"x")] == [409, 400]
     assert http_request(f"{people}/flo", "DELETE")[0] == 202
     assert http_request(search, "POST", b"943")[1]["people"] == []
     assert http_request(f"{people}/flo/letters/scan-1")[0] == 404

@@ -6,6 +6,7 @@ STRONGROOM_LIBRARY_BUILD selects another build, such as a sanitized one, for the
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -44,8 +45,9 @@ def test_against_etcd(tmp_path):
 
 def test_the_readme():
     program = "\n".join(blocks_of(python.SOURCE / "README.md", "python"))
-    output = run(STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--", sys.executable, "-c", program,
-                 env={"PYTHONPATH": python.package()}).stdout
+    [index] = re.findall(r"strongroom (index create .*)", (python.SOURCE / "README.md").read_text())
+    output = run(STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--", "sh", "-c", f'"$0" {index} >&2 && "$@"',
+                 STRONGROOM, sys.executable, "-c", program, env={"PYTHONPATH": python.package()}).stdout
     assert output.splitlines() == blocks_of(python.SOURCE / "README.md", "text")[0].splitlines()
 
 

@@ -26,6 +26,7 @@ def cluster(tmp_path_factory):
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("requests"), 1)) as made:
         made.top_level["memory_limit_bytes"] = 256 << 20
         audited.start_requiring_attribution(made, "care")
+        made.strongroom(*"index create n --keys care/*/i --field n".split(), client="root")
         yield made
 
 
@@ -136,7 +137,7 @@ def test_a_write_is_canceled_just_after_its_own_timeout(strongroom, proxy):
 
 
 def use_records(strongroom, client):
-    index, now = strongroom.Index("care-index", "s" * 32), datetime.datetime.now(datetime.UTC) + datetime.timedelta(1)
+    now = datetime.datetime.now(datetime.UTC) + datetime.timedelta(1)
     with client.watch("care/1/k") as events:
         client.put("care/1/k", "v")
         assert next(events).record == client.get("care/1/k", at=now)
@@ -145,8 +146,8 @@ def use_records(strongroom, client):
     assert len(list(client.list("care/1/many/"))) == client.count("care/1/many/") == 200
     assert len(list(client.history("care/1/many/", prefix=True))) == 200
     assert client.counter_add("care/1/n") == client.journal_append("care/1/j", "") == client.delete("care/1/k") == 1
-    client.put_indexed("care/1/i", "", [(index, "term")])
-    assert list(client.lookup(index, "term")) and client.delete_indexed("care/1/i")
+    client.put("care/1/i", '{"n": 1}')
+    assert list(client.find("n", "1"))
     with client.create_blob("care/1/b") as writer:
         writer.write(bytes(3 << 19))
     with client.open_blob("care/1/b") as reader:

@@ -154,16 +154,10 @@ static void use_leases(struct strongroom *client)
 
 static void use_indexes(struct strongroom *client)
 {
-    const struct strongroom_index index = {T("i"), {large.data, 32}};
-    const struct strongroom_term terms[] = {{&index, T("old")}, {&index, T("new")}};
-    RETRY(indexed_put, client, T("p"), large, &terms[0], 1);
-    RETRY(indexed_put, client, T("p"), large, &terms[1], 1);
-    RETRY(lookup, client, terms[1], T(""));
+    const struct strongroom_query query = {.index = "n", .value = "1"};
+    RETRY(put, client, T("p/1"), T("{\"n\":1}"));
+    RETRY(find, client, &query);
     assert_int_equal(result->record_count, 1);
-    RETRY(indexed_delete, client, T("p"));
-    flags = STRONGROOM_PREFIX;
-    RETRY(get, client, T("i/"));
-    assert_int_equal(result->count, 0);
 }
 
 /* A failed upload cannot continue, so this returns false. */

@@ -1,25 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Makes the library calls that have no command, for tests/cluster/erasure/test_person.py.
- * Usage: api_person put KEY VALUE | lookup VALUE REVISION | erase|query|cancel SUBJECT
+ * Usage: api_person erase|query|cancel SUBJECT
  */
 #include "support.h"
-
-static const struct strongroom_index numbers = {{"index/nhs", 9},
-                                                {"0123456789abcdef0123456789abcdef", 32}};
 
 int main(int argc, char **argv)
 {
     static const char *const states[] = {"none", "hidden", "destroying", "complete"};
     assert_true(argc >= 3);
     db = open_with((struct strongroom_config){0});
-    if (strcmp(argv[1], "put") == 0) {
-        struct strongroom_term term = {&numbers, T(argv[3])};
-        EXPECT(OK, indexed_put, db, T(argv[2]), term.value, &term, 1, NULL);
-    } else if (strcmp(argv[1], "lookup") == 0) {
-        EXPECT(OK, lookup, db, ((struct strongroom_term){&numbers, T(argv[2])}), T(""),
-               WITH(.revision = strtoll(argv[3], NULL, 10)));
-    } else if (strcmp(argv[1], "erase") == 0) {
+    if (strcmp(argv[1], "erase") == 0) {
         EXPECT(OK, erase, db, T(argv[2]), "article 17", NULL);
     } else if (strcmp(argv[1], "query") == 0) {
         EXPECT(OK, erase_query, db, T(argv[2]), NULL);
@@ -28,9 +19,6 @@ int main(int argc, char **argv)
         struct strongroom_request_id id = last->request_id;
         EXPECT(REJECTED, erase_cancel, db, T(argv[2]), "mistake", NULL);
         EXPECT(OK, erase_cancel, db, T(argv[2]), "mistake", WITH(.repeat = &id));
-    }
-    for (size_t i = 0; i < last->record_count; i++) {
-        printf("%.*s\n", (int)last->records[i].key.size, last->records[i].key.data);
     }
     if (last->erasure != NULL) {
         printf("%s %d\n", states[last->erasure->state], (int)last->erasure->records);

@@ -51,8 +51,7 @@ static int split_words(struct sr_bytes text, json_t *words, struct sr_err *err)
         size = 1;
         if (text.data[at] == '"') {
             struct sr_json_tree tree;
-            if (sr_json_parse(quoted_word(text, at), &tree, err) !=
-                SR_OK) {
+            if (sr_json_parse(quoted_word(text, at), &tree, err) != SR_OK) {
                 return sr_err_prefix(err, "word %zu", json_array_size(words) + 1);
             }
             json_array_append_new(words, tree.root);

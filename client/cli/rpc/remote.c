@@ -257,6 +257,7 @@ const char *sr_remote_hint(const struct strongroom_result *result)
     }
     switch (result->code) {
     case STRONGROOM_CORRUPT:
+    case STRONGROOM_DUPLICATE:
         return result->hint;
     case STRONGROOM_OUTCOME_UNKNOWN:
         return "check whether the change was applied before you repeat it";

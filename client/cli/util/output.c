@@ -226,6 +226,8 @@ static int exit_code_of(enum strongroom_code code)
         return EXIT_NOT_FOUND;
     case STRONGROOM_OUTCOME_UNKNOWN:
         return EXIT_UNKNOWN;
+    case STRONGROOM_DUPLICATE:
+        return EXIT_CONFLICT;
     case STRONGROOM_EXPIRED:
         return EXIT_LOST;
     case STRONGROOM_RESPONSE_LOST:

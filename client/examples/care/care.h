@@ -8,7 +8,7 @@
  *      GET    /people/ID/plan         the plan's newest versions, with their times
  *      GET    /people/ID/changes      server-sent events; with ?after=REVISION all since that read
  *      PUT    /people/ID/letters/NAME stores a document of any size, which GET returns
- *      PUT    /people/ID/number       sets the patient number
+ *      PUT    /people/ID/number       sets the patient number; 409: another person has it
  *      POST   /search                 finds the people with the patient number in the body
  *      DELETE /people/ID              erases the person, if "care/" has a subject pattern
  *      GET    /?ID                    a page that shows the record as it changes
@@ -18,7 +18,9 @@
  *
  * The keys are under "care/ID/", as docs/modeling-records.md recommends: "record/notes/NUMBER",
  * "record/plan", "letters/NAME", and "number". The plan is overwritten, and the cluster keeps its
- * history and the times.
+ * history and the times. Patient numbers need an index:
+ *
+ *      strongroom index create care-number --keys care/ --field number --unique
  *
  * Each connection has a thread, and all share one client. All functions block on the cluster.
  */
@@ -30,8 +32,6 @@
 #include <strongroom.h>
 
 #define KEY_BYTES 160
-/* The secret of the index of patient numbers: at least 32 random characters. */
-#define SECRET_VARIABLE "CARE_INDEX_SECRET"
 
 struct person {
     struct strongroom *client;

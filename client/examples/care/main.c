@@ -53,6 +53,9 @@ struct reply reply_failure(const struct strongroom_result *result)
     if (result->code == STRONGROOM_NOT_FOUND) {
         return reply_error(MHD_HTTP_NOT_FOUND, "not found");
     }
+    if (result->code == STRONGROOM_DUPLICATE) {
+        return reply_error(MHD_HTTP_CONFLICT, "another person has this number");
+    }
     if (result->code == STRONGROOM_COMPACTED) {
         return reply_error(MHD_HTTP_GONE, "that time is before the retained history");
     }

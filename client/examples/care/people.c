@@ -3,28 +3,31 @@
  * Finds people by their patient number, and erases them.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "care.h"
 
-#define NUMBER_KEY "number"
+#define NUMBER_BYTES 32
 
-static struct strongroom_index by_number(void)
+static bool copy_number(struct strongroom_bytes number, char out[NUMBER_BYTES])
 {
-    return (struct strongroom_index){strongroom_text("care-index/number"),
-                                     strongroom_text(getenv(SECRET_VARIABLE))};
+    snprintf(out, NUMBER_BYTES, "%.*s", (int)number.size, number.data);
+    return number.size > 0 && strspn(out, "0123456789") == number.size;
 }
 
 struct reply set_number(const struct person *person, struct strongroom_bytes number)
 {
+    char digits[NUMBER_BYTES];
+    if (!copy_number(number, digits)) {
+        return reply_error(MHD_HTTP_BAD_REQUEST, "expected a patient number");
+    }
     char key[KEY_BYTES];
-    snprintf(key, sizeof(key), "%s" NUMBER_KEY, person->prefix);
-    const struct strongroom_index index = by_number();
-    const struct strongroom_term term = {&index, number};
+    char value[2 * NUMBER_BYTES];
+    snprintf(key, sizeof(key), "%snumber", person->prefix);
+    snprintf(value, sizeof(value), "{\"number\":\"%s\"}", digits);
     const struct strongroom_result *result;
-    strongroom_indexed_put(person->client, strongroom_text(key), number, &term, 1, FOR(person),
-                           &result);
+    strongroom_put(person->client, strongroom_text(key), strongroom_text(value), FOR(person),
+                   &result);
     struct reply reply = result->code == STRONGROOM_OK ? reply_json(MHD_HTTP_OK, json_object())
                                                        : reply_failure(result);
     strongroom_result_free(result);
@@ -33,10 +36,13 @@ struct reply set_number(const struct person *person, struct strongroom_bytes num
 
 struct reply find_people(const struct person *anyone, struct strongroom_bytes number)
 {
-    const struct strongroom_index index = by_number();
+    char digits[NUMBER_BYTES];
+    if (!copy_number(number, digits)) {
+        return reply_error(MHD_HTTP_BAD_REQUEST, "expected a patient number");
+    }
+    const struct strongroom_query query = {.index = "care-number", .value = digits};
     const struct strongroom_result *result;
-    strongroom_lookup(anyone->client, (struct strongroom_term){&index, number}, strongroom_text(""),
-                      FOR(anyone), &result);
+    strongroom_find(anyone->client, &query, FOR(anyone), &result);
     json_t *ids = json_array();
     for (size_t i = 0; i < result->record_count; i++) {
         char key[KEY_BYTES];
@@ -47,10 +53,9 @@ struct reply find_people(const struct person *anyone, struct strongroom_bytes nu
             json_array_append_new(ids, json_string(id));
         }
     }
-    struct reply reply =
-        result->code == STRONGROOM_OK
-            ? reply_json(MHD_HTTP_OK, json_pack("{sOsb}", "people", ids, "more", result->more))
-            : reply_failure(result);
+    struct reply reply = result->code == STRONGROOM_OK
+                             ? reply_json(MHD_HTTP_OK, json_pack("{sO}", "people", ids))
+                             : reply_failure(result);
     json_decref(ids);
     strongroom_result_free(result);
     return reply;

@@ -38,8 +38,7 @@ static bool has_infix(struct strongroom_bytes key, const char *infix)
 
 bool strongroom_key_is_reserved(struct strongroom_bytes key)
 {
-    return has_infix(key, SR_BLOB_INFIX) || has_infix(key, SR_INDEX_LINK_INFIX) ||
-           has_infix(key, SR_INDEX_ENTRY_INFIX);
+    return has_infix(key, SR_BLOB_INFIX);
 }
 
 bool key_is_ordinary(struct strongroom_bytes key)
@@ -103,36 +102,4 @@ struct strongroom_bytes blob_chunk_key(struct blob_keys *keys, uint32_t number)
 {
     snprintf(keys->chunk + keys->marker.size, SR_BLOB_CHUNK_DIGITS + 1, "%08x", number);
     return (struct strongroom_bytes){keys->chunk, keys->marker.size + SR_BLOB_CHUNK_DIGITS};
-}
-
-/* ---- Indexes ---- */
-
-struct strongroom_bytes index_head(struct sr_arena *arena, struct strongroom_term term)
-{
-    const struct strongroom_index *index = term.index;
-    char digest[] = "SHA256";
-    OSSL_PARAM parameters[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
-                               OSSL_PARAM_construct_end()};
-    uint8_t name_size[4];
-    uint8_t hash[BLOB_HASH_BYTES];
-    sr_put_u32(name_size, (uint32_t)index->name.size);
-    EVP_MAC *hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
-    EVP_MAC_CTX *mac = hmac == NULL ? NULL : EVP_MAC_CTX_new(hmac);
-    bool is_made = mac != NULL &&
-                   EVP_MAC_init(mac, (const uint8_t *)index->secret.data, index->secret.size,
-                                parameters) == 1 &&
-                   EVP_MAC_update(mac, name_size, sizeof(name_size)) == 1 &&
-                   EVP_MAC_update(mac, (const uint8_t *)index->name.data, index->name.size) == 1 &&
-                   EVP_MAC_update(mac, (const uint8_t *)term.value.data, term.value.size) == 1 &&
-                   EVP_MAC_final(mac, hash, NULL, sizeof(hash)) == 1;
-    EVP_MAC_CTX_free(mac);
-    EVP_MAC_free(hmac);
-    return is_made ? key_with_id(arena, index->name, SR_INDEX_ENTRY_INFIX, hash)
-                   : (struct strongroom_bytes){0};
-}
-
-struct strongroom_bytes index_link(struct sr_arena *arena, struct strongroom_bytes key,
-                                   struct strongroom_bytes head)
-{
-    return key_join(arena, key_join(arena, key, strongroom_text(SR_INDEX_LINK_INFIX)), head);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Encodes and decodes the formats of blobs and indexes (docs/formats/blob.md and index.md). These
+ * Encodes and decodes the formats of blobs and indexes (docs/formats/blob.md). These
  * functions do not need the mutex.
  */
 #ifndef SR_CLIENT_LIB_API_FORMATS_H
@@ -46,11 +46,5 @@ bool blob_keys_make(struct sr_arena *arena, struct strongroom_bytes key,
                     const uint8_t id[BLOB_ID_BYTES], struct blob_keys *ret);
 /* Returns the key of chunk @number, which is valid until the next call with @keys. */
 struct strongroom_bytes blob_chunk_key(struct blob_keys *keys, uint32_t number);
-
-/* Returns "NAME/.sr-entry/HASH/", the prefix of the entries of @term. Fails like key_join. */
-struct strongroom_bytes index_head(struct sr_arena *arena, struct strongroom_term term);
-/* Returns the link of the record @key for @head. Fails like key_join. */
-struct strongroom_bytes index_link(struct sr_arena *arena, struct strongroom_bytes key,
-                                   struct strongroom_bytes head);
 
 #endif

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A care-record service with FastAPI, like client/examples/care. In this directory, run it with either server:
 
-    export CARE_INDEX_SECRET=$(openssl rand -hex 32)
-    strongroom dev --audit --subjects 'care/*/' -- uvicorn --no-access-log care:app
-    strongroom dev --audit --subjects 'care/*/' -- gunicorn --preload -w 4 -k uvicorn.workers.UvicornWorker care:app
+    strongroom dev --audit --subjects 'care/*/' -- bash
+    strongroom index create care-number --keys 'care/*/number' --field number --unique
+    uvicorn --no-access-log care:app
+    gunicorn --preload -w 4 -k uvicorn.workers.UvicornWorker care:app
 
 It trusts the percent-encoded header X-User. A real service must authenticate its callers.
 """
@@ -12,7 +13,6 @@ import asyncio
 import contextlib
 import datetime
 import json
-import os
 import urllib.parse
 from collections.abc import AsyncIterator
 from typing import Any
@@ -20,10 +20,10 @@ from typing import Any
 from fastapi import Body, Depends, FastAPI, Header, Query, Request
 from fastapi.responses import JSONResponse, StreamingResponse
 
-from strongroom import AsyncClient, Error, Index, Record, errors, interrupted_writes, txn
+from strongroom import AsyncClient, Error, Record, errors, interrupted_writes, txn
 
-STATUS = {errors.NotFound: 404, errors.Invalid: 400, errors.Denied: 403, errors.Compacted: 410, errors.Rejected: 409}
-BY_NUMBER = Index("care-index/number", os.environ["CARE_INDEX_SECRET"])
+STATUS = {errors.NotFound: 404, errors.Invalid: 400, errors.Denied: 403, errors.Compacted: 410, errors.Rejected: 409,
+          errors.Duplicate: 409}
 app = FastAPI()
 client = AsyncClient()  # each worker process connects on its first call
 
@@ -130,12 +130,12 @@ async def get_letter(person: str, name: str, store: AsyncClient = STORE) -> Stre
 
 @app.put("/people/{person}/number")
 async def put_number(person: str, number: str = Body(embed=True), store: AsyncClient = STORE) -> Any:
-    return {"revision": await store.put_indexed(f"care/{person}/number", number, [(BY_NUMBER, number)])}
+    return {"revision": await store.put(f"care/{person}/number", json.dumps({"number": number}))}
 
 
 @app.post("/search")  # a number in the URL would reach logs
 async def search(number: str = Body(embed=True), store: AsyncClient = STORE) -> Any:
-    return [record.key.decode().split("/")[1] async for record in store.lookup(BY_NUMBER, number)]
+    return [record.key.decode().split("/")[1] async for record in store.find("care-number", number)]
 
 
 @app.delete("/people/{person}", status_code=202)

@@ -109,12 +109,10 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_LEADER:
         return result->record_count > 0 ? record_of(result->records) : Py_NewRef(Py_None);
     case OP_GET_RANGE:
-    case OP_LOOKUP:
         return Py_BuildValue("NLNL", LIST_OF(record, result), (long long)result->count,
                              PyBool_FromLong(result->more), revision);
     case OP_DELETE:
     case OP_BLOB_DELETE:
-    case OP_INDEXED_DELETE:
         return PyLong_FromLongLong(result->count);
     case OP_COMMIT:
         return Py_BuildValue("NLN", PyBool_FromLong(result->succeeded), revision,
@@ -122,6 +120,8 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_HISTORY:
         return Py_BuildValue("NN", LIST_OF(change, result),
                              result->more ? bytes_of(result->page_token) : Py_NewRef(Py_None));
+    case OP_FIND:
+        return Py_BuildValue("NN", LIST_OF(record, result), bytes_of(result->page_token));
     case OP_NEXT:
         return result->event_count > 0 ? LIST_OF(event, result) : LIST_OF(record, result);
     case OP_GRANT:

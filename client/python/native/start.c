@@ -4,22 +4,16 @@
  */
 #include "native.h"
 
-struct terms {
-    struct strongroom_index indexes[STRONGROOM_TERMS_MAX];
-    struct strongroom_term all[STRONGROOM_TERMS_MAX];
-    size_t count;
-};
-
 struct arguments {
     int operation;
     struct strongroom_bytes key;
     struct strongroom_bytes value;
     long long number;
-    PyObject *items;       /* a tuple: the steps of a transaction, or index terms */
+    PyObject *items;       /* a tuple: the steps of a transaction, or a query */
     struct handle *handle; /* that the call uses or fills */
     struct strongroom_options options;
-    struct strongroom_txn *txn; /* converted from `items` */
-    struct terms *terms;        /* likewise */
+    struct strongroom_txn *txn;    /* converted from `items` */
+    struct strongroom_query query; /* likewise */
 };
 
 static void on_done(void *arg, const struct strongroom_result *result)
@@ -123,28 +117,14 @@ static bool add_step(struct strongroom_txn *txn, PyObject *step)
     return true;
 }
 
-static bool to_terms(PyObject *items, Py_ssize_t count, struct terms *ret)
-{
-    if (count > STRONGROOM_TERMS_MAX) {
-        PyErr_Format(PyExc_ValueError, "a record has at most %d terms", STRONGROOM_TERMS_MAX);
-        return false;
-    }
-    *ret = (struct terms){.count = (size_t)count};
-    for (Py_ssize_t i = 0; i < count; i++) {
-        ret->all[i].index = &ret->indexes[i];
-        if (!PyArg_Parse(PyTuple_GetItem(items, i), "(O&O&O&)", to_bytes, &ret->indexes[i].name,
-                         to_bytes, &ret->indexes[i].secret, to_bytes, &ret->all[i].value)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool convert_items(struct arguments *a)
 {
     Py_ssize_t count = a->items != NULL ? PyTuple_Size(a->items) : 0;
-    if (a->operation == OP_INDEXED_PUT || a->operation == OP_LOOKUP) {
-        return to_terms(a->items, count, a->terms);
+    if (a->operation == OP_FIND) {
+        struct strongroom_query *query = &a->query;
+        *query = (struct strongroom_query){.prefix = a->key, .page_token = a->value};
+        return count == 0 || PyArg_ParseTuple(a->items, "sss|s", &query->index, &query->start,
+                                              &query->end, &query->value);
     }
     a->txn = a->operation == OP_COMMIT ? strongroom_txn_new() : NULL;
     bool is_valid = true;
@@ -220,13 +200,8 @@ static int start(struct strongroom *client, struct arguments *a,
         return strongroom_journal_append(client, a->key, a->value, options, ret);
     case OP_BLOB_DELETE:
         return strongroom_blob_delete(client, a->key, options, ret);
-    case OP_INDEXED_PUT:
-        return strongroom_indexed_put(client, a->key, a->value, a->terms->all, a->terms->count,
-                                      options, ret);
-    case OP_LOOKUP:
-        return strongroom_lookup(client, a->terms->all[0], a->key, options, ret);
-    case OP_INDEXED_DELETE:
-        return strongroom_indexed_delete(client, a->key, options, ret);
+    case OP_FIND:
+        return strongroom_find(client, &a->query, options, ret);
     case OP_ERASE: /* Python terminates the data of str and bytes with a NUL. */
         return strongroom_erase(client, a->key, a->value.data, options, ret);
     case OP_ERASE_CANCEL:
@@ -292,8 +267,7 @@ PyObject *connection_call(PyObject *self, PyObject *const *args, Py_ssize_t coun
     static char *names[] = {"operation", "key",    "value", "flags",  "timeout",
                             "revision",  "lease",  "fence", "repeat", "end",
                             "limit",     "number", "items", "handle", NULL};
-    struct terms terms;
-    struct arguments a = {.terms = &terms, .key = {"", 0}, .value = {"", 0}};
+    struct arguments a = {.key = {"", 0}, .value = {"", 0}};
     struct strongroom_options *options = &a.options;
     struct strongroom_caller caller = {0};
     struct strongroom_lock lock;

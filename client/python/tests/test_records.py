@@ -11,9 +11,7 @@ import time
 
 import pytest
 
-from strongroom import AsyncClient, ErasureState, Index, errors, interrupted_writes, on_behalf_of, txn
-
-INDEX = Index("index/number", os.urandom(32))
+from strongroom import AsyncClient, ErasureState, errors, interrupted_writes, on_behalf_of, txn
 
 
 @pytest.fixture
@@ -21,30 +19,45 @@ def strongroom_arguments():
     return ["--audit", "--subjects", "care/*/"]
 
 
-def test_history_indexes_and_erasure(strongroom_client):
+def test_history_and_erasure(strongroom_client):
     client = strongroom_client
     with on_behalf_of("dr-jones", purpose="care"):
-        client.put_indexed("care/1/p", "old", [(INDEX, "1")])
+        client.put("care/1/p", "old")
     time.sleep(0.005)  # commit times are in milliseconds
-    client.put_indexed("care/1/p", "new", [(INDEX, "2")])
+    client.put("care/1/p", "new")
     new, old = client.history("care/1/p", page_size=1)
     assert (old.record.value, old.size, old.on_behalf_of, old.purpose) == (b"old", 3, "dr-jones", "care")
     assert new.on_behalf_of == ""
-    assert [client.get("care/1/p", at=old.time)] == list(client.lookup(INDEX, "1", at=old.time)) == [old.record]
-    assert list(client.list("care/")) == list(client.lookup(INDEX, "2")) == [new.record]
+    assert client.get("care/1/p", at=old.time) == old.record
+    assert list(client.list("care/")) == [new.record]
     with pytest.raises(ValueError, match="time zone"):
         client.get("care/1/p", at=datetime.datetime.now())
-    assert repr(INDEX) == "Index(name='index/number')"
 
     assert client.erase("care/1/", "requested").due == client.erasure("care/1/").due > new.time
-    assert not list(client.lookup(INDEX, "1", at=old.time)) and client.get("care/1/p") is None
+    assert client.get("care/1/p") is None
     client.cancel_erasure("care/1/", "a mistake")
     assert client.erasure("care/1/").state is ErasureState.NONE
-    assert client.delete_indexed("care/1/p") and client.count("index/") == 0
 
-    for i in range(65):  # more than one page
-        client.put_indexed(f"many/{i}", "", [(INDEX, "3")])
-    assert len({record.key for record in client.lookup(INDEX, "3")}) == 65
+
+def test_lookups(strongroom_client):
+    client, keys = strongroom_client, [b"care/%d/%d" % (i % 2, i) for i in range(1001)]  # more than one batch
+    with pytest.raises(errors.NotFound):
+        list(client.find("n", "1"))
+    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field n --unique".split()],
+                   check=True)
+    client.transaction([], [txn.put(key, f'{{"n":{i}}}') for i, key in enumerate(keys)])
+    assert [record[:2] for record in client.find("n", keys_only=True)] == [(key, b"") for key in keys]
+    assert list(client.find("n", "7")) == [client.get(keys[7])] and not list(client.find("n", ""))
+    with pytest.raises(errors.Duplicate):
+        client.put("care/2/7", '{"n":7}')
+    query = {"start": "5", "end": "11", "prefix": "care/1/", "descending": True, "limit": 2}
+    page = client.find("n", **query)
+    assert [record.key for record in page] == [keys[9], keys[7]]
+    page = client.find("n", **query, cursor=page.cursor)
+    assert [record.key for record in page] == [keys[5]] and page.cursor is None
+    for mistake in ({"value": None}, {"value": "7\0"}, {"cursor": "x"}, {"limit": 0}, {"value": "7", "end": "8"}):
+        with pytest.raises((TypeError, ValueError)):
+            list(client.find("n", **mistake))
 
 
 def test_blobs_are_files(strongroom_client):

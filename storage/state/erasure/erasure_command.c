@@ -277,10 +277,8 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     struct sr_reply unwanted = {0};
     request.key = entry->subject;
     request.range_end = (ProtobufCBinaryData){entry->subject.len, step->end};
-    SR_TRY(sr_change_each(&step->change, &step->keys, sr_change_delete_index_entry, err));
-    uint32_t index_entries = step->change.events;
     SR_TRY(sr_change_delete_range(&step->change, &request, &unwanted, err));
-    entry->records = step->change.events - index_entries;
+    entry->records = step->change.events;
     entry->revision = sr_change_revision(&step->change);
     return sr_change_end(&step->change, err);
 }

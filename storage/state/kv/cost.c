@@ -215,10 +215,7 @@ int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, bool r
     int status = sr_scan_open(cost->view, keys, INT64_MAX, NULL, &scan, err);
     while (status == SR_OK && cost->work.left > 0 &&
            (status = sr_scan_step(scan, &scanning, &key, &version, err)) == SR_OK) {
-        struct sr_bytes head;
-        struct sr_bytes record;
-        size_t deletes = sr_key_is_index_link(key, &head, &record) ? 2 : 1;
-        sr_work_spend(&cost->work, deletes * ERASE * sr_key_weight(key));
+        sr_work_spend(&cost->work, ERASE * sr_key_weight(key));
         sr_cost_bytes(cost, rewrites && !sr_key_is_blob_chunk(key) ? version.value_size : 0);
     }
     sr_scan_close(scan);

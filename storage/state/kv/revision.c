@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/shares/shares.h"
@@ -309,20 +308,4 @@ int sr_change_delete_interval(struct sr_change *change, const struct sr_interval
         sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys->begin, keys->end);
     }
     return delete_interval(change, keys, false, &unwanted, err);
-}
-
-int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
-{
-    struct sr_bytes head;
-    struct sr_bytes record;
-    if (!sr_key_is_index_link(key, &head, &record)) {
-        return SR_OK;
-    }
-    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    struct sr_reply unwanted = {0};
-    SR_AUTO(sr_buf_close) struct sr_buf entry = {0};
-    sr_buf_append(&entry, head.data, head.size);
-    sr_buf_append(&entry, record.data, record.size);
-    request.key = (ProtobufCBinaryData){entry.size, entry.data};
-    return sr_change_delete_range(change, &request, &unwanted, err);
 }

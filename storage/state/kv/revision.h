@@ -74,8 +74,6 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
 /* Deletes @keys, which the request does not name, and adds them to the audit entry. */
 int sr_change_delete_interval(struct sr_change *change, const struct sr_interval *keys,
                               struct sr_err *err);
-/* If @key is an index link, deletes its index entry (decision 0112). */
-int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
 
 /* Between two changes: compact the history up to @revision, which is not compacted yet. SR_CRYPTO.
  */

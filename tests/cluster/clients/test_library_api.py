@@ -29,13 +29,14 @@ def run(name, environment):
 @pytest.mark.parametrize("name", ["keys", "records", "blobs", "indexes", "loops", "memory"])
 def test_library_on_a_node(one_node, name):
     one_node.start()
+    one_node.strongroom(*"index create n --keys p/ --field n --unique".split())
     run(name, one_node.environment())
     if name == "records":  # unqueued, its 100 concurrent appends would take several thousand transactions
         with urllib.request.urlopen(f"http://127.0.0.1:{one_node.nodes[0].admin_port}/metrics") as page:
             assert int(re.search(rb'KV/Txn",code="OK"} (\d+)', page.read())[1]) < 2000
 
 
-@pytest.mark.parametrize("name", ["keys", "records", "blobs", "indexes"])
+@pytest.mark.parametrize("name", ["keys", "records", "blobs"])
 def test_library_on_an_etcd(tmp_path, name):
     with Etcd(tmp_path) as etcd:
         run(name, {**os.environ, "STRONGROOM_ENDPOINTS": f"http://127.0.0.1:{etcd.port}", "SERVER_IS_ETCD": "yes"})

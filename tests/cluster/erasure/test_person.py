@@ -32,6 +32,9 @@ class Client:
     def lines(self, *words):
         return [json.loads(line) for line in self.run(*words, "-o", "json").splitlines()]
 
+    def found(self):
+        return sorted(line["key"] for line in self.lines("find", "nhs", "943"))
+
     def library(self, *words):
         return self.run(*words, program=BUILD / "tests" / "library" / "api_person").decode().split()
 
@@ -48,13 +51,14 @@ def client(deployment):
     put(node, PLAN.encode(), b"rest")
     put(node, PLAN.encode(), b"walk")
     made.run("blob", "put", SCAN, input=LETTER)
+    made.run(*"index create nhs --keys person/*/profile --field nhs".split())
     for key in (PROFILE, "person/2/profile"):
-        made.library("put", key, "943")
+        made.run("put", key, '{"nhs":943}')
     return made
 
 
 def assert_nothing_remains(client, revision, time, is_hidden=False):
-    assert client.library("lookup", "943", 0) == client.library("lookup", "943", revision) == ["person/2/profile"]
+    assert client.found() == ["person/2/profile"]
     for when in ([], ["--revision", revision], ["--at", time]):
         client.run("get", PLAN, *when, code=3)
         client.run("blob", "get", SCAN, *when, code=3)
@@ -73,14 +77,14 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     last = client.lines("history", "person/2/profile")[0]
     revision, time = last["mod_revision"], last["time"]
     assert client.run("blob", "get", SCAN, "--at", time) == LETTER
-    assert client.library("lookup", "943", revision) == [PROFILE, "person/2/profile"]
+    assert client.found() == [PROFILE, "person/2/profile"]
     deployment.wait_backed_up()
 
-    assert client.library("erase", "person/1/") == ["hidden", "4"]  # with the link, and without the chunks
+    assert client.library("erase", "person/1/") == ["hidden", "3"]
     assert [client.library("query", f"person/{i}/") for i in (1, 2)] == [["hidden", "0"], ["none", "0"]]
     assert_nothing_remains(client, revision, time, is_hidden=True)
     assert client.library("cancel", "person/1/") == ["none", "0"]
-    assert client.run("blob", "get", SCAN) == LETTER and PROFILE in client.library("lookup", "943", 0)
+    assert client.run("blob", "get", SCAN) == LETTER and PROFILE in client.found()
 
     erase(cluster, "person/1/")
     cluster.strongroom("erase", "person/1/", "--confirm", "--reason", "checked", "--yes", client="root")
@@ -95,7 +99,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     assert not [key for key in records(node) if b"person/1/" in key]
     assert_nothing_remains(client, revision, time)
     put(node, PROFILE.encode(), b"another person")
-    assert client.library("lookup", "943", 0) == ["person/2/profile"]
+    assert client.found() == ["person/2/profile"]
 
 
 def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_path):
@@ -111,7 +115,7 @@ def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_pat
     lines = list(map(json.loads, text.splitlines()))
     versions = [line for line in lines if line["type"] in ("record", "blob")]
     assert [(line["key"], line.get("value"), line["current"]) for line in versions] == [
-        (PLAN, None, False), (PLAN, "walk", False), (PLAN, "rest", False), (PROFILE, "943", True),
+        (PLAN, None, False), (PLAN, "walk", False), (PLAN, "rest", False), (PROFILE, '{"nhs":943}', True),
         (SCAN, None, True), (SCAN, None, False)]
     assert [b"".join(base64.b64decode(line["data_base64"]) if "data_base64" in line else line["data"].encode()
                      for line in lines if line["type"] == "blob_data" and line["mod_revision"] == blob["mod_revision"])

@@ -99,25 +99,11 @@ static void test_blobs(void **state)
     }
 }
 
-static void test_indexes(void **state)
+static void test_keys(void **state)
 {
     (void)state;
     size_t i = 0;
     json_t *vector = NULL;
-    json_array_foreach (list_of("indexes"), i, vector) {
-        struct strongroom_index index = {text_of(FIELD("name")), unhex(FIELD("secret_hex"))};
-        struct strongroom_bytes key = text_of(FIELD("key"));
-        struct strongroom_bytes head =
-            index_head(&arena, (struct strongroom_term){&index, text_of(FIELD("value"))});
-        struct sr_bytes parts[2];
-        assert_true(key_is_ordinary(key));
-        assert_same(key_join(&arena, head, key), text_of(FIELD("entry")));
-        assert_same(index_link(&arena, key, head), text_of(FIELD("link")));
-        assert_true(sr_key_is_index_link(raw(text_of(FIELD("link"))), &parts[0], &parts[1]));
-        assert_int_equal(sr_bytes_compare(parts[0], raw(head)), 0);
-        assert_int_equal(sr_bytes_compare(parts[1], raw(key)), 0);
-        assert_false(sr_key_is_index_link(raw(text_of(FIELD("entry"))), &parts[0], &parts[1]));
-    }
     json_array_foreach (list_of("invalid_keys"), i, vector) {
         assert_false(key_is_ordinary(text_of(vector)));
     }
@@ -125,8 +111,7 @@ static void test_indexes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_blobs),
-                                       cmocka_unit_test(test_indexes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_blobs), cmocka_unit_test(test_keys)};
     vectors = json_load_file(VECTORS, 0, NULL);
     sr_arena_init(&arena, 1 << 20);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

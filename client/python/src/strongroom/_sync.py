@@ -6,14 +6,14 @@ import contextlib
 import datetime
 import math
 from collections.abc import Generator, Iterator, Iterable
+from types import EllipsisType
 from typing import Self
 
 from . import _native, errors, txn
 from ._blob import BlobReader, BlobWriter
 from ._cursor import Span
 from ._driver import SyncDriver, captures_caller
-from ._types import (Change, Data, Erasure, Event, Fence, Index, Record, Response, TxnResult, erasure_of, ms_of,
-                     time_of)
+from ._types import Change, Data, Erasure, Event, Fence, Record, Response, TxnResult, erasure_of, ms_of, time_of
 
 _BATCH_RECORDS_MAX = 1000
 
@@ -50,7 +50,7 @@ class Watch:
 
 
 class Listing:
-    """Iterates over the records of a list."""
+    """Iterates over the records of a list or a lookup."""
 
     def __init__(self, items: Generator[Record | str, None, None]) -> None:
         self._items = items  # the records, and then the cursor, which is empty after the last page
@@ -275,29 +275,32 @@ class Client(SyncDriver):
 
     # ---- Indexes ----
 
-    def put_indexed(self, key: Data, value: Data, terms: Iterable[tuple[Index, Data]], *, lease: int = 0,
-                          fence: Fence | None = None, repeat: bytes | None = None, timeout: float | None = None) -> int:
-        """Writes a record that indexes find only by these terms. A repeat is as for counter_add."""
-        return int(self._call(_native.INDEXED_PUT, key, value, 0, timeout, 0, lease, fence, repeat,
-                                    items=tuple((index.name, index.secret, term) for index, term in terms)))
+    def find(self, index: str, value: str | EllipsisType = ..., *, start: str = "", end: str = "", prefix: Data = b"",
+             limit: int | None = None, descending: bool = False, cursor: str | None = None, keys_only: bool = False,
+             timeout: float | None = None) -> Listing:
+        """Yields the records with the key prefix that have the value, or else one from start to end, excluding end.
 
-    def delete_indexed(self, key: Data, *, fence: Fence | None = None, repeat: bytes | None = None,
-                             timeout: float | None = None) -> bool:
-        """Deletes a record and its terms. Returns whether it existed."""
-        return bool(self._call(_native.INDEXED_DELETE, key, b"", 0, timeout, 0, 0, fence, repeat))
+        They come in the order of those values, and each batch shows the current state. If limit ends the iteration, the
+        result's cursor continues it. That cursor contains an indexed value, so keep it out of URLs and logs.
+        """
+        if limit is not None and limit < 1:
+            raise errors.Invalid("limit must be at least 1")
+        flags = descending * _native.DESCENDING | keys_only * _native.KEYS_ONLY
+        query = (index, start, end) if value is ... else (index, start, end, value)  # None must not match all records
 
-    def lookup(self, index: Index, term: Data, *, revision: int = 0, at: datetime.datetime | None = None,
-                     timeout: float | None = None) -> Iterator[Record]:
-        """Yields the records that have the term, in key order and at one revision."""
-        revision = self._revision(revision, at, timeout)
-        after, more = b"", True
-        while more:
-            records, _, more, current = self._call(_native.LOOKUP, after, b"", 0, timeout, revision,
-                                                         items=((index.name, index.secret, term),))
-            revision = revision or current
-            for record in records:
-                after = record.key
-                yield record
+        def items(token: bytes, left: float) -> Generator[Record | str, None, None]:
+            while left > 0:
+                records, token = self._call(_native.FIND, prefix, token, flags, timeout, items=query,
+                                                  limit=min(left, _BATCH_RECORDS_MAX))
+                left = left - len(records) if token else 0
+                for record in records:
+                    yield record
+            yield token.hex()
+
+        try:
+            return Listing(items(bytes.fromhex(cursor or ""), limit or math.inf))
+        except ValueError:
+            raise errors.Invalid("the cursor is not from a lookup") from None
 
     # ---- Blobs ----
 

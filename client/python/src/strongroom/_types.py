@@ -85,13 +85,6 @@ class BlobInfo(NamedTuple):
     digest: bytes  #: the SHA-256 of the SHA-256 hashes of its chunks
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Index:
-    """Finds records by a second field. Store the secret, 32 or more random bytes, outside the cluster."""
-    name: Data
-    secret: Data = dataclasses.field(repr=False)
-
-
 class ErasureState(enum.IntEnum):
     NONE = 0  #: none was requested, or it was canceled
     HIDDEN = 1  #: in its grace period: it can still be canceled

@@ -27,7 +27,7 @@ class ResponseLost(Error):
 
 
 class NotFound(Error, LookupError):
-    """The lease, lock, or blob does not exist."""
+    """The lease, lock, index, or blob does not exist."""
     code = "NOT_FOUND"
 
 
@@ -99,6 +99,11 @@ class Replaced(Error):
 class Corrupt(Error):
     """A chunk of a blob does not match its digest."""
     code = "CORRUPT"
+
+
+class Duplicate(Error):
+    """Another record has this value in a unique index."""
+    code = "DUPLICATE"
 
 
 _BY_CODE = {kind.code: kind for kind in Error.__subclasses__()}
