@@ -356,12 +356,22 @@ class Strongroom(Cluster):
     def audit_entries(self):
         return json.loads(self.call("audit", "status", "--json"))["log"]["last"]
 
+    def create_index(self):
+        index = json.loads(self.call(*"index create id --keys person/*/ --field id --unique --json".split()))
+        require(index["records"] > 0 and index["skipped"] == 0, "a record was not indexed")
+
+    def metrics(self, i, pattern):
+        with contextlib.closing(http.client.HTTPConnection(self.address(i, PAGE))) as page:
+            page.request("GET", "/metrics", headers={"Host": "localhost"})
+            return re.findall(rf"(?m)^strongroom_{pattern} (\S+)", page.getresponse().read().decode())
+
+    def commits(self):
+        return max(int(self.metrics(i, r"\w*applied_index")[0]) for i in self.voters)
+
     def compaction_lag(self):
         lags = []
         for i in VOTERS:
-            with contextlib.closing(http.client.HTTPConnection(self.address(i, PAGE))) as page:
-                page.request("GET", "/metrics", headers={"Host": "localhost"})
-                found = re.findall(r"(?m)^strongroom_compact(?:ion_progress)?_revision (\S+)", page.getresponse().read().decode())
+            found = self.metrics(i, "compact(?:ion_progress)?_revision")
             lags += [int(found[0]) - int(found[1])] if len(found) == 2 else []
         return max(lags, default=None)
 

@@ -20,10 +20,12 @@
 
 enum load_op {
     LOAD_PUT,
+    LOAD_CHANGE,
     LOAD_FILL,
     LOAD_UPDATE,
     LOAD_MIX,
     LOAD_GET,
+    LOAD_FIND,
     LOAD_SWEEP,
     LOAD_LIST,
     LOAD_RANGE,
@@ -77,6 +79,7 @@ uint64_t load_random(void);
 void load_uuid(uint8_t out[LOAD_UUID_BYTES], uint64_t number);
 /* Fills @out with a new JSON record of exactly @size bytes, at least LOAD_RECORD_BYTES_MIN. */
 #define LOAD_RECORD_BYTES_MIN 128
+#define LOAD_RECORD_ID_AT     7 /* where the UUID of its field "id" starts */
 void load_record(uint8_t *out, size_t size);
 
 /* ---- Calls ---- */

@@ -80,7 +80,11 @@ static void put_key(struct sr_buf *out, unsigned field, uint64_t number)
 static void put_record(struct sr_buf *out, uint64_t number)
 {
     put_key(out, 1, number);
-    load_record(put_bytes(out, 2, load_options.value_bytes), load_options.value_bytes);
+    uint8_t *value = put_bytes(out, 2, load_options.value_bytes);
+    load_record(value, load_options.value_bytes);
+    if (load_options.op != LOAD_CHANGE && load_options.per_subject > 0) {
+        load_uuid(value + LOAD_RECORD_ID_AT, number);
+    }
 }
 
 static void put_success(struct sr_buf *out, uint64_t number)
@@ -151,6 +155,7 @@ static const char *put_request(struct load_client *client, struct sr_buf *out)
     bool is_over = cursor >= load_options.keys;
     switch (client->op) {
     case LOAD_PUT:
+    case LOAD_CHANGE:
         client->key = key_number(load_random() % load_options.keys);
         put_record(out, client->key);
         return "/etcdserverpb.KV/Put";
@@ -161,6 +166,12 @@ static const char *put_request(struct load_client *client, struct sr_buf *out)
         client->key = key_number(load_random() % load_options.keys);
         put_key(out, 1, client->key);
         return "/etcdserverpb.KV/Range";
+    case LOAD_FIND:
+        client->key = key_number(load_random() % load_options.keys);
+        put_field(out, 1 << 3 | 2, strlen("id"));
+        sr_buf_append(out, "id", strlen("id"));
+        load_uuid(put_bytes(out, 2, LOAD_UUID_BYTES), client->key);
+        return "/strongroom.v1.Index/Find";
     case LOAD_UPDATE:
         put_update(client);
         return "/etcdserverpb.KV/Txn";
@@ -363,6 +374,6 @@ void load_check_complete(const struct load_client *client)
         uint64_t limit = load_options.per_call;
         uint64_t keys = limit > 0 && limit < count ? limit : count;
         expect(client->items == (op == LOAD_COUNT ? 0 : keys), "the number of keys");
-        expect(client->count == count, "the count");
+        expect(op == LOAD_FIND || client->count == count, "the count");
     }
 }

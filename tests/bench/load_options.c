@@ -18,8 +18,10 @@ static const struct {
     const char *help;
 } ops[LOAD_OPS] = {
     [LOAD_PUT] = {"put", "put random keys"},
+    [LOAD_CHANGE] = {"change", "the same, but a record of a subject also gets a new \"id\""},
     [LOAD_FILL] = {"fill", "put each key once, --per-call in a transaction"},
     [LOAD_GET] = {"get", "get random keys"},
+    [LOAD_FIND] = {"find", "look up random records in the index \"id\""},
     [LOAD_UPDATE] = {"update",
                      "get a random key, and put it if it is unchanged; counts as one call"},
     [LOAD_MIX] = {"mix", "90 % get and 10 % put"},

@@ -41,9 +41,15 @@ GET = AUDIT % "'get', :id, NULL" + f"SELECT version, value FROM records WHERE su
 LIST = AUDIT % "'list', NULL, NULL" + f"SELECT id, version, value FROM records WHERE subject = {SUBJECT} ORDER BY id"
 PUT = (AUDIT % "'put', :id, :request"
        + f"UPDATE records SET value = :new, version = version + 1 WHERE subject = {SUBJECT} AND id = :id")
+OWN_ID = "subject::text || id"
+WITH_ID = """'{"id": "' || md5(%s)::uuid || '", "text": "' || substr(%s, 57)"""  # the value keeps its size
+FIND = (f"WITH found AS (SELECT * FROM records WHERE uid = md5({SUBJECT}::text || :id)::uuid::text), "
+        "entry AS (INSERT INTO audit (end_user, purpose, subject, operation, id) "
+        "SELECT :end_user, 'direct-care', subject, 'find', id FROM found) SELECT * FROM found \\gset found_\n")
 # The scripts of each operation, and their weights.
 SCRIPTS = {"get": {GET: 1}, "list": {LIST: 1}, "put": {PUT: 1}, "mix": {GET: 9, PUT: 1},
-           "update": {f"{GET}{PUT} AND version = :version": 1}}
+           "update": {f"{GET}{PUT} AND version = :version": 1}, "find": {FIND: 1},
+           "change": {PUT.replace(":new", WITH_ID % (":request", ":new")): 1}}
 
 
 def new_value(size):
@@ -60,6 +66,7 @@ class Postgres(Cluster):
         # The server does not run as root.
         self.wrapper = ["unshare", "--map-user=65534", "--map-group=65534"] if os.geteuid() == 0 else []
         self.version()
+        self.scripts = dict(SCRIPTS)
 
     def version(self):
         return "PostgreSQL " + run(*self.wrapper, self.programs / "postgres", "--version").split()[2]
@@ -121,10 +128,17 @@ class Postgres(Cluster):
                         f"0, '{new_value(shape['value_bytes'])}' FROM generate_series(0, {shape['keys'] - 1}) i",
                         "VACUUM ANALYZE records")
 
+    def create_index(self):
+        """Unlike an expression index, a generated column permits HOT updates."""
+        self.scripts["put"] = {PUT.replace(":new", WITH_ID % (OWN_ID, ":new")): 1}
+        self.sql("UPDATE records SET value = " + WITH_ID % (OWN_ID, "value"),
+                 "ALTER TABLE records ADD uid text GENERATED ALWAYS AS (value::json ->> 'id') STORED UNIQUE",
+                 "VACUUM ANALYZE records")
+
     def bench(self, op, clients, seconds, shape):
         """The rate is that of the @seconds before the first client ends, when the new server processes have warmed up."""
         words = [f"--define={name}={value}" for name, value in {**shape, "new": new_value(shape["value_bytes"])}.items()]
-        for i, (script, weight) in enumerate(SCRIPTS[op].items()):
+        for i, (script, weight) in enumerate(self.scripts[op].items()):
             (self.dir / f"{i}.sql").write_text(VARIABLES + script + "\n")
             words.append(f"--file={self.dir}/{i}.sql@{weight}")
         writes = self.writes()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the records workload: JSON records under subjects, with audited reads, end users, and request IDs."""
 
+import statistics
 import time
 
 from clusters import Strongroom, require
@@ -8,7 +9,7 @@ from postgres import Postgres
 from shares import add_user
 
 SUBJECTS, PER_SUBJECT, END_USERS, VALUE_BYTES = 1000, 50, 1000, 1500
-WRITES_PER_CALL = {"get": 0, "list": 0, "mix": 0.1, "put": 1, "update": 1}
+WRITES_PER_CALL = {"get": 0, "find": 0, "list": 0, "mix": 0.1, "put": 1, "change": 1, "update": 1}
 
 
 def call_etcd_api(cluster, options, op, clients, shape):
@@ -19,10 +20,11 @@ def call_etcd_api(cluster, options, op, clients, shape):
         cluster.filled["records"] = cluster.load("fill", nodes[:1], clients=16, per_call=PER_SUBJECT, **shape)
         time.sleep(options.settle)
     revision, cpu_s = cluster.load("get", calls=1, **shape)["revision"], cluster.cpu_s()
+    commits = is_ours and cluster.commits()
     result = cluster.load(op, nodes, user="care" if is_ours else "root", clients=clients,
                           milliseconds=options.seconds * 1000, **shape)
     return {**result, "value": result["calls"] / result["seconds"], "writes": result["revision"] - revision,
-            "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / result["calls"]}
+            "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / result["calls"], "commits": is_ours and cluster.commits() - commits}
 
 
 def call_postgres(cluster, options, op, clients, shape):
@@ -42,3 +44,19 @@ def records(cluster, options, op, clients):
     # The mix is random, and a few updates conflict.
     require(result["writes"] >= 0.7 * WRITES_PER_CALL[op] * result["calls"] - 20, "too few records were written")
     return result
+
+
+def indexed(cluster, options, op, clients):
+    """Lookups must run before the changes, which give records random IDs."""
+    if not cluster.filled:
+        records(cluster, options, "get", 1)
+        cluster.create_index()
+        time.sleep(options.settle)
+    result = records(cluster, options, op, clients)
+    if isinstance(cluster, Postgres):
+        return result
+    if op != "find":
+        return {**result, "note": f"{result['commits'] / result['calls']:.2f} commits per put"}
+    ratios = cluster.filled.setdefault(("ratios", clients), [])
+    ratios.append(records(cluster, options, "get", clients)["value"] / result["value"])
+    return {**result, "note": f"takes {statistics.median(ratios):.2f} times as long as an audited get"}

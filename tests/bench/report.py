@@ -13,7 +13,7 @@ import statistics
 import sys
 import textwrap
 
-from rows import ROWS, SCALE_GROUPS
+from rows import OWN_TABLES, ROWS, SCALE_GROUPS
 
 OURS, PEERS = "Strongroom", ("PostgreSQL", "etcd")
 # The chart has no background: these colors are legible on white and on black.
@@ -150,7 +150,11 @@ def write(results, root):
     records, scale, plain = {}, {}, {}
     for name in filter(results.get, ROWS):
         group = ROWS[name].group
-        (records if group == "records" else scale if group in SCALE_GROUPS else plain)[name] = results[name]
+        if group not in OWN_TABLES:
+            (records if group == "records" else scale if group in SCALE_GROUPS else plain)[name] = results[name]
+    for group, peer in OWN_TABLES.items():
+        if own := {name: results[name] for name in filter(results.get, ROWS) if ROWS[name].group == group}:
+            replace(page, group, table(own, [peer]))
     if all(len(advantages(records, peer)) == sum(row.group == "records" for row in ROWS.values()) for peer in PEERS):
         image = "![Strongroom's advantage over PostgreSQL and etcd for audited records]"
         text = "\n".join(summary(records, peer) for peer in PEERS)

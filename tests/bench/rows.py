@@ -17,7 +17,7 @@ import typing
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 from python_clients import python_calls
 from record_size import record_bytes
-from records import records
+from records import indexed, records
 from scale import audit_search, audit_since, erasure_bytes, erasure_latency
 from shares import under_attack
 
@@ -25,12 +25,14 @@ KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
 # The options of each group's clusters.
 GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
+          "indexes": {"subjects": True, "backups": "scheduled"}, "blobs": {},
           "audit": {"subjects": True, "voters": (1,)},
           "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},
           "small": {}, "python": {}, "shares": {},
           "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
 SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
+OWN_TABLES = {"indexes": "PostgreSQL", "blobs": "before"}  # and what each of these groups is compared with
 NOT_IN_ETCD = {"get-at", "shares"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
@@ -145,7 +147,7 @@ def blobs(cluster, options, verb):
     """Transfers one blob with the command. Its chunks are the values that the puts of 1 MB write, because
     compression dominates both. The value is chunks per second."""
     count, source = key_space(cluster, options, MB)["keys"], cluster.dir / "blob"
-    command = [BUILD / "client" / "strongroom", "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
+    command = [cluster.tool, "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
     if not source.exists():
         values = (json.loads(line).get("value", "") for line in run(*command, "export").splitlines())
         source.write_text("".join([value for value in values if len(value) == MB][:count]))
@@ -374,6 +376,11 @@ ROWS = {
        for op, title in (("get", "audited get"), ("list", "audited list of 50"), ("mix", "90 % audited get, 10 % put"),
                          ("put", "put"), ("update", "read-modify-write"))
        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    **{f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
+       for op, title in (("find", "audited unique lookup"), ("put", "indexed put"), ("change", "put that changes the indexed value"))
+       for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    "blob-put": row("blobs", "blob upload, 1 client", "MiB/s", blobs, verb="put"),
+    "blob-get": row("blobs", "blob download, 1 client", "MiB/s", blobs, verb="get"),
     "erase-10k": row("erasure", "written for one erasure, 10,000 subjects", "MB", erasure_bytes, subjects=10_000),
     "erase-1m": row("erasure", "written for one erasure, 1 million subjects", "MB", erasure_bytes, subjects=10 ** 6),
     "erase-p99": row("erasure", "p99 of other calls during one erasure per second, 1 million subjects", "times normal",
@@ -398,8 +405,6 @@ ROWS = {
     "put-16k": row("small", "put of 16 KB, 64 clients", "/s", puts, size=16 * KB, clients=64),
     "put-1m": row("small", "put of 1 MB, 8 clients", "/s", puts, size=MB, clients=8),
     "get-at": row("small", "the command `get --at`", "ms", get_by_time),
-    "blob-put": row("small", "blob upload in chunks of 1 MB, 1 client", "/s", blobs, verb="put"),
-    "blob-get": row("small", "blob download in chunks of 1 MB, 1 client", "/s", blobs, verb="get"),
     "python-get": row("python", "get of 256 B from Python, 64 tasks", "/s", python_calls, op="get"),
     "python-put": row("python", "put of 256 B from Python, 64 tasks", "/s", python_calls, op="put"),
     "cloud-1": row("cloud", "put with cloud latency, 1 client", "/s", puts, size=RECORD, clients=1),

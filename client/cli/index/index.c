@@ -116,7 +116,7 @@ static int drop(struct command_context *ctx)
                      &strongroom__v1__index_change_response__descriptor);
     if (response->pending_id != 0) {
         output_result(json_pack("{ss ss sI}", "name", request.name, "state", "pending",
-                                "pending_id", (json_int_t)response->pending_id),
+                                "pending", (json_int_t)response->pending_id),
                       "pending: %s is dropped after the grace period, or when a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       request.name, response->pending_id);
