@@ -106,7 +106,7 @@ nav:
           - Manifests: docs/formats/manifest.md
           - Audit log: docs/formats/audit.md
           - Blobs: docs/formats/blob.md
-          - Indexes: docs/formats/index.md
+          - Indexes: docs/formats/index-entries.md
   - Contributors:
       - CONTRIBUTING.md
       - SECURITY.md

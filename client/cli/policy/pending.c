@@ -64,13 +64,26 @@ static void print_erasure(void *count, const Strongroom__HiddenSubject *hidden)
                   "%s", "");
 }
 
+static void print_drop(const Strongroom__V1__PendingAction *action)
+{
+    json_t *object = print_head(json_integer((json_int_t)action->id), "drop", action->requester,
+                                action->grace_period_ms - action->elapsed_ms);
+    output_result(text_to_json(object, "index", strongroom_text(action->drop_index)),
+                  "- the unique index %s\n", action->drop_index);
+}
+
 static int list(struct command_context *ctx)
 {
     const Strongroom__V1__PolicyGetResponse *policy =
         policy_fetch(command_remote(ctx), false, &ctx->err);
     bool is_readable = policy != NULL;
     for (size_t i = 0; is_readable && i < policy->state->n_pending; i++) {
-        is_readable = print_action(policy->state, policy->state->pending[i], &ctx->err);
+        const Strongroom__V1__PendingAction *action = policy->state->pending[i];
+        if (*action->drop_index != 0) {
+            print_drop(action);
+        } else {
+            is_readable = print_action(policy->state, action, &ctx->err);
+        }
     }
     if (!is_readable) {
         return sr_remote_fail(&ctx->remote, &ctx->err);

@@ -158,9 +158,8 @@ static int delete_keys(struct sweep *sweep, struct sr_reader *reader, struct sr_
     while (sr_reader_left(reader) > 0) {
         request->key.len = sr_read_u16(reader);
         request->key.data = sweep->to_delete.data + reader->offset;
-        struct sr_bytes key = sr_read_bytes(reader, request->key.len);
+        (void)sr_read_bytes(reader, request->key.len);
         SR_TRY(sr_change_delete_range(change, request, &ignored, err));
-        SR_TRY(sr_change_delete_index_entry(change, key, err));
     }
     return SR_OK;
 }

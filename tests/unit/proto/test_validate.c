@@ -4,6 +4,7 @@
  */
 #include "tests/unit/cmocka.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
