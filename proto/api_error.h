@@ -222,6 +222,7 @@ enum sr_grpc_code {
       "strongroom: erasure.subjects: a pattern cannot be removed")                                 \
     X(POLICY_EXCLUDES_MEMBER, FAILED_PRECONDITION,                                                 \
       "strongroom: backup.allowed_regions: a member is in another region")                         \
+    X(KEY_INTERNAL, INVALID_ARGUMENT, "strongroom: key: its prefix is reserved for the server")    \
     X(DICTIONARY_INVALID, INVALID_ARGUMENT,                                                        \
       "strongroom: content: not a zstd dictionary of at most 128 KiB")                             \
     X(DICTIONARY_NAME, INVALID_ARGUMENT,                                                           \

@@ -4,7 +4,9 @@
  */
 #include "proto/validate.h"
 
+#include "proto/internal_key.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "proto/txn_keys.h"
 
 enum sr_api_error sr_validate_range(const Etcdserverpb__RangeRequest *request)
@@ -29,6 +31,9 @@ enum sr_api_error sr_validate_put(const Etcdserverpb__PutRequest *request)
     }
     if (request->ignore_lease && request->lease != 0) {
         return SR_API_LEASE_PROVIDED;
+    }
+    if (sr_key_is_internal(sr_bytes_from(request->key))) {
+        return SR_API_KEY_INTERNAL;
     }
     return request->key.len > SR_KEY_BYTES_MAX ? SR_API_KEY_TOO_LONG : SR_API_NONE;
 }

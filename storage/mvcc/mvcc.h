@@ -4,11 +4,12 @@
  *
  * Every put and delete creates an immutable version, identified by (key, revision, sub). A reader
  * at a revision sees the newest version at or below it. The key does not exist if that version is a
- * tombstone, or if it belongs to a hidden subject (hidden.h).
+ * tombstone, if it belongs to a hidden subject (hidden.h), or if it is internal.
  */
 #ifndef SR_STORAGE_MVCC_MVCC_H
 #define SR_STORAGE_MVCC_MVCC_H
 
+#include "proto/internal_key.h"
 #include "proto/limits.h"
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
@@ -71,6 +72,9 @@ static inline void sr_work_spend_value(struct sr_work *work, const struct sr_ver
  * none or if it is a tombstone. */
 int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
                 struct sr_version *ret_version, struct sr_err *err);
+/* The same, but it also finds tombstones, hidden keys, and internal keys. */
+int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                    struct sr_version *ret_version, struct sr_err *err);
 /* Append to @value the value of @version, which this view has returned. */
 int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                   struct sr_buf *value, struct sr_err *err);
@@ -88,6 +92,8 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
                  struct sr_err *err);
 /* Makes @scan return deleted keys too, each with its tombstone, as far as they are still stored. */
 void sr_scan_include_deleted(struct sr_scan *scan);
+/* Makes @scan return internal keys too. */
+void sr_scan_include_internal(struct sr_scan *scan);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
  * after sr_scan_position. In the writer's view at INT64_MAX, the work is the same on all members.
  */

@@ -242,6 +242,7 @@ struct sr_scan {
     struct sr_bytes key; /* the key returned last, which the next call passes; in key_bytes */
     bool started;
     bool includes_deleted;
+    bool includes_internal;
     struct sr_buf key_bytes;
     /* In the writer's view. */
     size_t opening_cost;  /* not charged yet */
@@ -415,6 +416,13 @@ static int skip_gap(struct sr_scan *scan, struct sr_gaps *gaps)
     return seek_sources(scan, scan->key, false);
 }
 
+/* Passes all internal keys, free of charge. */
+static int skip_internal(struct sr_scan *scan)
+{
+    end_gap(scan);
+    return seek_sources(scan, sr_bytes_of(SR_INTERNAL_END), false);
+}
+
 /* ---- Steps ---- */
 
 int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_version *ret_version,
@@ -446,8 +454,9 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
         set_key(scan, key);
         scan->started = true;
         struct sr_gaps *gaps = gaps_for(scan, &version);
-        if (gaps != NULL) {
-            if (skip_gap(scan, gaps) != SR_OK) {
+        bool is_skipped = sr_key_is_internal(key) && !scan->includes_internal;
+        if (is_skipped || gaps != NULL) {
+            if ((is_skipped ? skip_internal(scan) : skip_gap(scan, gaps)) != SR_OK) {
                 return sr_view_failed(scan->view, err);
             }
             continue;
@@ -472,6 +481,11 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
 void sr_scan_include_deleted(struct sr_scan *scan)
 {
     scan->includes_deleted = true;
+}
+
+void sr_scan_include_internal(struct sr_scan *scan)
+{
+    scan->includes_internal = true;
 }
 
 struct sr_bytes sr_scan_position(const struct sr_scan *scan)

@@ -228,9 +228,6 @@ static inline bool sr_view_is_open(const struct sr_view *view)
 {
     return view->tables[SR_ACTIVE] != NULL;
 }
-/* As sr_view_get, but tombstones and hidden records are found too. */
-int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
-                    struct sr_version *ret_version, struct sr_err *err);
 /* The newest version of @name at or below @revision in LMDB alone. SR_NOT_FOUND: there is none.
  * Other failures are in view->err. */
 int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revision,

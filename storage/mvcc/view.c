@@ -331,7 +331,7 @@ int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
 {
     struct sr_version version = {0};
     SR_TRY(sr_view_get_any(view, key, revision, &version, err));
-    if (version.tombstone || sr_view_hides(view, key) != NULL) {
+    if (version.tombstone || sr_key_is_internal(key) || sr_view_hides(view, key) != NULL) {
         return SR_NOT_FOUND;
     }
     *ret_version = version;

@@ -33,7 +33,9 @@ void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes 
 {
     sr_check(key.size <= SR_KEY_BYTES_MAX);
     sr_memtable_add(store->active, key, value, version);
-    sr_count_index_apply(store->counts, key, version);
+    if (!sr_key_is_internal(key)) {
+        sr_count_index_apply(store->counts, key, version);
+    }
     store->active->version_bytes += sr_share_version_bytes(key.size, value.size);
     sr_gaps_split(&store->deleted_gaps, key);
     sr_gaps_split(&store->compacted_gaps, key);

@@ -109,7 +109,8 @@ static int find_version(struct page *page, struct sr_bytes key, int64_t revision
 static int list_key(struct page *page, struct sr_bytes key, int64_t revision, struct sr_err *err)
 {
     struct sr_view *view = page->view;
-    int status = sr_view_hides(view, key) == NULL ? SR_OK : SR_NOT_FOUND;
+    int status =
+        sr_view_hides(view, key) == NULL && !sr_key_is_internal(key) ? SR_OK : SR_NOT_FOUND;
 
     while (status == SR_OK && revision > 0 && revision >= sr_view_compact_revision(view)) {
         struct sr_version version;

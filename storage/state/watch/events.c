@@ -62,6 +62,9 @@ static bool decrypt_value(struct sr_event_iter *iter)
 static bool prepare_event(struct sr_event_iter *iter)
 {
     struct sr_events *events = &iter->events;
+    if (sr_key_is_internal(events->key)) {
+        return false;
+    }
     const struct sr_hidden_subject *hidden = sr_view_hides(events->view, events->key);
     if (hidden == NULL || events->version.tombstone) {
         return !events->version.encrypted || decrypt_value(iter);
