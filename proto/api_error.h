@@ -223,6 +223,21 @@ enum sr_grpc_code {
     X(POLICY_EXCLUDES_MEMBER, FAILED_PRECONDITION,                                                 \
       "strongroom: backup.allowed_regions: a member is in another region")                         \
     X(KEY_INTERNAL, INVALID_ARGUMENT, "strongroom: key: its prefix is reserved for the server")    \
+    X(BLOB_DESCRIPTOR, INVALID_ARGUMENT,                                                           \
+      "strongroom: value: a blob's descriptor cannot be written; copy or move the blob")           \
+    X(BLOB_SOURCE, INVALID_ARGUMENT,                                                               \
+      "strongroom: blob: needs either upload or copy, and excludes value and ignore_value")        \
+    X(BLOB_ARGUMENT, INVALID_ARGUMENT,                                                             \
+      "strongroom: invalid offset, size, revision, or ttl; a blob has up to 32768 chunks of 1 "    \
+      "MiB")                                                                                       \
+    X(BLOB_NOT_FOUND, NOT_FOUND, "strongroom: blob not found")                                     \
+    X(NOT_A_BLOB, INVALID_ARGUMENT, "strongroom: the record is not a blob")                        \
+    X(UPLOAD_NOT_FOUND, NOT_FOUND,                                                                 \
+      "strongroom: the upload has ended or expired, or belongs to another user or key")            \
+    X(UPLOAD_INCOMPLETE, FAILED_PRECONDITION,                                                      \
+      "strongroom: the chunks of the upload do not match its size")                                \
+    X(UPLOAD_CONFLICT, FAILED_PRECONDITION,                                                        \
+      "strongroom: the upload has other data at this offset")                                      \
     X(DICTIONARY_INVALID, INVALID_ARGUMENT,                                                        \
       "strongroom: content: not a zstd dictionary of at most 128 KiB")                             \
     X(DICTIONARY_NAME, INVALID_ARGUMENT,                                                           \

@@ -8,6 +8,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/put_command.h"
+#include "proto/validate.h"
 
 /* Names the missing operation, or returns NULL. Unknown fields have already been rejected, so a
  * command that is empty in this version is empty in every version. */
@@ -27,6 +28,10 @@ static const char *missing_field(const Strongroom__Command *command)
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE__NOT_SET
                    ? "a lease change"
+                   : NULL;
+    case STRONGROOM__COMMAND__OPERATION_BLOB:
+        return command->blob->change_case == STRONGROOM__BLOB_CHANGE__CHANGE__NOT_SET
+                   ? "a blob change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET
@@ -117,6 +122,8 @@ static bool allows_standby(const Strongroom__Command *command, uint64_t member)
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
     case STRONGROOM__COMMAND__OPERATION_TXN:
         return true;
+    case STRONGROOM__COMMAND__OPERATION_BLOB:
+        return command->blob->change_case != STRONGROOM__BLOB_CHANGE__CHANGE_COLLECT;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT ||
                command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE;
@@ -136,6 +143,17 @@ static bool allows_standby(const Strongroom__Command *command, uint64_t member)
     default:
         return false;
     }
+}
+
+bool sr_command_puts(const Strongroom__Command *command)
+{
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_BLOB) {
+        return command->blob->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_CREATE ||
+               command->blob->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_WRITE;
+    }
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+           (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
+            sr_txn_has_put(command->txn));
 }
 
 bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member)

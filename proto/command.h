@@ -59,4 +59,7 @@ bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member);
  * if it exceeds SR_REQUEST_BYTES_CEILING or needs too much memory to unpack. */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);
 
+/* Whether @command may store a value or a part of an upload. */
+bool sr_command_puts(const Strongroom__Command *command);
+
 #endif

@@ -9,6 +9,7 @@
 #include "proto/audit.pb-c.h"
 #include "proto/auth.pb-c.h"
 #include "proto/backup_service.pb-c.h"
+#include "proto/blob.pb-c.h"
 #include "proto/election.pb-c.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/erasure.pb-c.h"
@@ -185,6 +186,10 @@ static const struct sr_gateway_method methods[] = {
     OWN("policy/cancel", "Policy/Cancel", pending_action, policy_change),
     OWN("policy/add-dictionary", "Policy/AddDictionary", add_dictionary, policy_change),
     OWN("policy/remove-dictionary", "Policy/RemoveDictionary", remove_dictionary, policy_change),
+    OWN("blob/create", "Blob/Create", blob_upload, blob_upload),
+    OWN("blob/write", "Blob/Write", blob_upload, blob_upload),
+    OWN("blob/abort", "Blob/Abort", blob_upload, blob_upload),
+    OWN("blob/read", "Blob/Read", blob_read, blob_read),
     OWN("cluster/member-status", "Cluster/MemberStatus", member_status, member_status),
     OWN("cluster/member-add", "Cluster/MemberAdd", member_add, member_add),
     OWN("cluster/member-remove", "Cluster/MemberRemove", member_remove, member_remove),

@@ -100,6 +100,14 @@
 #define SR_LEASES_LISTED_INLINE_MAX 4096
 /* Leases in one query to the leader, which must fit in one envelope. */
 #define SR_LEASE_QUERIES_MAX 8192
+
+/* Chunks of one blob, and of all uploads that one transaction publishes. */
+#define SR_BLOB_CHUNKS_MAX 32768
+/* Seconds without a new chunk after which an upload expires. */
+#define SR_UPLOAD_TTL_DEFAULT 600
+#define SR_UPLOAD_TTL_MAX     86400
+/* Chunks and other internal keys that one command frees. */
+#define SR_BLOB_GARBAGE_KEYS_MAX 256
 /* Pending keepalives of one stream. At this limit, the node stops reading from the stream. */
 #define SR_RENEWALS_WAITING_MAX 4096
 

@@ -4,6 +4,7 @@
  */
 #include "proto/validate.h"
 
+#include "proto/blob.h"
 #include "proto/internal_key.h"
 #include "proto/limits.h"
 #include "proto/message.h"
@@ -31,6 +32,12 @@ enum sr_api_error sr_validate_put(const Etcdserverpb__PutRequest *request)
     }
     if (request->ignore_lease && request->lease != 0) {
         return SR_API_LEASE_PROVIDED;
+    }
+    if (request->blob != NULL && request->ignore_value) {
+        return SR_API_BLOB_SOURCE;
+    }
+    if (request->blob == NULL && sr_value_is_descriptor(sr_bytes_from(request->value))) {
+        return SR_API_BLOB_DESCRIPTOR;
     }
     if (sr_key_is_internal(sr_bytes_from(request->key))) {
         return SR_API_KEY_INTERNAL;

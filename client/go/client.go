@@ -21,10 +21,10 @@ type Client struct {
 	kv clientv3.KV // the original value of Client.KV
 }
 
-// ErrWrapped means that the client's KV was replaced, for example by etcd's package namespace. History, erasure, and
-// indexes cannot apply a wrapper's prefix, and would use another person's keys. Call them on a client without a
+// ErrWrapped means that the client's KV was replaced, for example by etcd's package namespace. History, erasure, blobs,
+// and indexes cannot apply a wrapper's prefix, and would use another person's keys. Call them on a client without a
 // wrapper, with complete keys.
-var ErrWrapped = errors.New("strongroom: history, erasure, and indexes do not support a wrapped KV, such as a namespace")
+var ErrWrapped = errors.New("strongroom: history, erasure, blobs, and indexes do not support a wrapped KV, such as a namespace")
 
 func (c *Client) checkUnwrapped() error {
 	if c.KV != c.kv {

@@ -92,6 +92,7 @@ const (
 // Unary is a grpc.UnaryClientInterceptor.
 func (i *Interceptor) Unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	setBlobSources(request)
 	send := func(ctx context.Context) error {
 		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
 	}

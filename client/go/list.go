@@ -22,7 +22,7 @@ const (
 // ErrErased means that an erasure changed the records during a List. Discard them, and list again.
 var ErrErased = errors.New("strongroom: an erasure changed the records during the read")
 
-// List yields the records with prefix, in key order and at one revision (0: the newest). It skips reserved keys, and
+// List yields the records with prefix, in key order and at one revision (0: the newest). It
 // ends after an error. Unlike Get, it reads about 1 MiB at a time, so the range may be larger than a node's memory.
 func (c *Client) List(ctx context.Context, prefix string, revision int64) iter.Seq2[*mvccpb.KeyValue, error] {
 	ctx = withMetadata(ctx, "strongroom-page-bytes", pageBytes)
@@ -41,7 +41,7 @@ func (c *Client) List(ctx context.Context, prefix string, revision int64) iter.S
 			revision, left, more = cmp.Or(revision, page.Header.Revision), page.Count-int64(len(page.Kvs)), page.More
 			for _, record := range page.Kvs {
 				from = string(record.Key) + "\x00"
-				if !IsReserved(from) && !yield(record, nil) {
+				if !yield(record, nil) {
 					return
 				}
 			}

@@ -126,52 +126,31 @@ func TestLargestTransaction(t *testing.T) {
 	equal(t, fmt.Sprint(found(ctx, client, Query{Value: "1-4095"})), "[person/large/4095]")
 }
 
-type readerFunc func([]byte) (int, error)
-
-func (f readerFunc) Read(out []byte) (int, error) { return f(out) }
-
 func TestBlobs(t *testing.T) {
 	client, ctx := connect(t)
 	data := pattern()
-	info := must(client.PutBlob(ctx, "scan", bytes.NewReader(data)))
+	revision := must(client.PutBlob(ctx, "scan", bytes.NewReader(data)))
 	blob := must(client.OpenBlob(ctx, "scan", 0))
-	equal(t, blob.Info, info)
+	equal(t, blob.ModRevision, revision)
 	_, err := client.PutBlob(ctx, "scan", io.MultiReader(bytes.NewReader(data), iotest.ErrReader(io.ErrUnexpectedEOF)))
 	equal(t, err, io.ErrUnexpectedEOF)
-	equal(t, count(ctx, client, "scan/"), 3)
-	_, err = client.PutBlob(ctx, "scan", readerFunc(func([]byte) (int, error) {
-		must(client.PutBlob(ctx, "scan", strings.NewReader("short")))
-		return 0, io.EOF
-	}))
-	equal(t, err, ErrUploadExpired)
+	equal(t, count(ctx, client, "scan"), 1)
+	publish := must(client.UploadBlob(ctx, "scan", strings.NewReader("short")))
+	must(client.Txn(ctx).Then(publish, client.OpCopyBlob("scan", "old")).Commit())
 	equal(t, bytes.Equal(must(io.ReadAll(blob)), data), true)
-	chunks := must(client.Get(ctx, "scan/", clientv3.WithPrefix())).Kvs
-	equal(t, len(chunks), 1)
+	equal(t, IsBlob(must(client.Get(ctx, "scan")).Kvs[0].Value), true)
 	short := must(client.OpenBlob(ctx, "scan", 0))
 	must(client.Compact(ctx, must(client.Put(ctx, "other", "")).Header.Revision))
 	equal(t, iotest.TestReader(short, []byte("short")), nil)
 	_, err = blob.ReadAt(make([]byte, 1), 0)
 	equal(t, err, rpctypes.ErrCompacted)
-	must(client.Put(ctx, string(chunks[0].Key), "shirt"))
-	_, err = io.ReadAll(must(client.OpenBlob(ctx, "scan", 0)))
-	equal(t, err, ErrCorrupt)
-	equal(t, must(client.DeleteBlob(ctx, "scan")), true)
-	equal(t, count(ctx, client, "scan"), 0)
-}
-
-// A promotion can lose an acknowledged chunk and keep the marker.
-func TestUploadWithLostChunk(t *testing.T) {
-	client, ctx := connect(t)
-	_, err := client.PutBlob(ctx, "scan", io.MultiReader(bytes.NewReader(make([]byte, chunkSize)),
-		readerFunc(func([]byte) (int, error) {
-			for count(ctx, client, "scan/") < 2 {
-				time.Sleep(time.Millisecond)
-			}
-			keys := must(client.Get(ctx, "scan/", clientv3.WithPrefix(), clientv3.WithKeysOnly())).Kvs
-			must(client.Delete(ctx, string(keys[1].Key)))
-			return 0, io.EOF
-		})))
-	equal(t, err, ErrUploadExpired)
+	must(client.Txn(ctx).Then(client.OpMoveBlob("old", "scan")).Commit())
+	equal(t, bytes.Equal(must(io.ReadAll(must(client.OpenBlob(ctx, "scan", 0)))), data), true)
+	_, err = client.OpenBlob(ctx, "old", 0)
+	equal(t, err, ErrNotFound)
+	must(client.Put(ctx, "other", string(client.OpCopyBlob("scan", "other").ValueBytes())))
+	_, err = client.OpenBlob(ctx, "other", 0)
+	equal(t, err, ErrNotBlob)
 }
 
 func TestErasure(t *testing.T) {
@@ -370,4 +349,18 @@ func TestAcrossLanguages(t *testing.T) {
 	}
 	equal(t, bytes.Equal(must(io.ReadAll(must(client.OpenBlob(ctx, "from-c/blob", 0)))), pattern()), true)
 	must(client.PutBlob(ctx, "from-go/blob", bytes.NewReader(pattern())))
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func equal[T comparable](t *testing.T, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("got %v, want %v", got, want)
+	}
 }

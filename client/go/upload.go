@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// This file implements the upload of docs/formats/blob.md.
+// This file implements uploads, and the operations that put a blob.
 
 package strongroom
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
-	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,125 +17,93 @@ import (
 )
 
 const (
-	uploadTTLSeconds = 60
-	chunksInFlight   = 4
+	chunksInFlight = 4
+	sourceMarker   = "strongroom-blob-source:"
 )
 
-// PutBlob stores data, of up to 32 GiB, at key with constant memory. The key changes atomically at the end. After an
-// error, the cluster removes the chunks. To resolve an unknown outcome, open the blob; [Repeat] does not apply.
-func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (BlobInfo, error) {
-	if !isValidKey(key) {
-		return BlobInfo{}, ErrInvalidKey
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	lease, err := c.Grant(idempotent(ctx), uploadTTLSeconds) // an unused lease expires
+// PutBlob uploads data, publishes it, and returns the revision. To use [Repeat], call [Client.UploadBlob] and Do.
+func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (int64, error) {
+	publish, err := c.UploadBlob(ctx, key, data)
 	if err != nil {
-		return BlobInfo{}, err
+		return 0, err
 	}
-	defer c.revoke(ctx, lease.ID)
-	renewals, err := c.KeepAlive(ctx, lease.ID)
+	response, err := c.Do(ctx, publish)
 	if err != nil {
-		return BlobInfo{}, err
+		return 0, blobError(ctx, err)
 	}
-	go func() {
-		for range renewals {
+	return response.Put().Header.Revision, nil
+}
+
+// UploadBlob uploads data, of up to 32 GiB, with constant memory. It returns the put that publishes the blob at key,
+// for Do or a transaction within ten minutes. The options are WithLease and WithPrevKV.
+func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
+	options ...clientv3.OpOption) (clientv3.Op, error) {
+	created, err := c.callBlob(ctx, "Create", message{}.text(1, key))
+	if err != nil {
+		return clientv3.Op{}, err
+	}
+	upload := slices.Clip(message{}.text(1, key).text(2, created.text(2)))
+	size, err := c.writeChunks(ctx, upload, data)
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
+		defer cancel()
+		c.callBlob(ctx, "Abort", upload) // if this fails, the upload expires
+		return clientv3.Op{}, err
+	}
+	return c.opPutBlob(key, message{}.text(1, created.text(2)).number(2, size), options), nil
+}
+
+// OpCopyBlob returns a put of the blob that source had before the transaction. No data is copied.
+func (c *Client) OpCopyBlob(source, key string, options ...clientv3.OpOption) clientv3.Op {
+	return c.opPutBlob(key, message{}.text(3, source), options)
+}
+
+// OpMoveBlob returns a nested transaction that copies the blob, and deletes source.
+func (c *Client) OpMoveBlob(source, key string, options ...clientv3.OpOption) clientv3.Op {
+	return clientv3.OpTxn(nil, []clientv3.Op{c.OpCopyBlob(source, key, options...), clientv3.OpDelete(source)}, nil)
+}
+
+// An Op has no field for the source. It travels to the interceptor as a value with IgnoreValue, which no valid put
+// has, so an application's data is never mistaken for it. With a wrapped KV, the put stays invalid.
+func (c *Client) opPutBlob(key string, source message, options []clientv3.OpOption) clientv3.Op {
+	value := sourceMarker + string(message{}.text(100, string(source)))
+	if err := c.checkUnwrapped(); err != nil {
+		value = err.Error()
+	}
+	return clientv3.OpPut(key, value, append(slices.Clip(options), clientv3.WithIgnoreValue())...)
+}
+
+func setBlobSources(request any) {
+	switch request := request.(type) {
+	case *pb.PutRequest:
+		if source, found := bytes.CutPrefix(request.GetValue(), []byte(sourceMarker)); found && request.IgnoreValue {
+			request.Value, request.IgnoreValue = nil, false
+			request.ProtoReflect().SetUnknown(source)
 		}
-	}()
-	m := &manifest{chunkSize: chunkSize}
-	rand.Read(m.id[:])
-	marker := m.marker(key)
-	// This put needs its request ID: a late duplicate could restore a marker that another commit has deleted.
-	if _, err := c.Put(ctx, marker, "", clientv3.WithLease(lease.ID)); err != nil {
-		if unknown := new(OutcomeUnknownError); errors.As(err, &unknown) {
-			err = clientv3.ContextError(ctx, unknown.Cause) // the blob has not changed
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(request.GetSuccess(), request.GetFailure()) {
+			setBlobSources(op.GetRequestPut())
+			setBlobSources(op.GetRequestTxn())
 		}
-		return BlobInfo{}, err
 	}
-	last, err := c.putChunks(ctx, key, m, data)
-	if err != nil {
-		return BlobInfo{}, err
-	}
-	complete := []clientv3.Cmp{exists(marker)}
-	if last.revision != 0 {
-		complete = append(complete, clientv3.Compare(clientv3.ModRevision(last.key), ">", last.revision-1))
-	}
-	header, err := c.writeIf(ctx, complete, clientv3.OpPut(key, string(m.encode())),
-		clientv3.OpDelete(key+blobInfix, clientv3.WithRange(marker+"0")),
-		clientv3.OpDelete(clientv3.GetPrefixRangeEnd(marker), clientv3.WithRange(clientv3.GetPrefixRangeEnd(key+blobInfix))))
-	if err != nil {
-		return BlobInfo{}, err
-	}
-	return m.info(header.Revision), nil
 }
 
-// revoke also works after ctx is done. If it fails, the lease expires.
-func (c *Client) revoke(ctx context.Context, lease clientv3.LeaseID) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
-	defer cancel()
-	c.Revoke(idempotent(ctx), lease)
-}
-
-func exists(marker string) clientv3.Cmp {
-	return clientv3.Compare(clientv3.Version(marker), ">", 0)
-}
-
-func (c *Client) writeIf(ctx context.Context, conditions []clientv3.Cmp, ops ...clientv3.Op) (*pb.ResponseHeader, error) {
-	response, err := c.Txn(ctx).If(conditions...).Then(ops...).Commit()
-	if err != nil {
-		return nil, err
-	}
-	if !response.Succeeded {
-		return nil, ErrUploadExpired
-	}
-	return response.Header, nil
-}
-
-// lastChunk is the chunk with the highest revision. A promotion can lose the end of the log, but a cluster that has this
-// chunk has all that the same cluster acknowledged before it.
-type lastChunk struct {
-	mutex     sync.Mutex
-	key       string
-	revision  int64
-	clusterID uint64
-}
-
-func (last *lastChunk) add(key string, header *pb.ResponseHeader) error {
-	last.mutex.Lock()
-	defer last.mutex.Unlock()
-	if last.revision != 0 && header.ClusterId != last.clusterID {
-		return ErrUploadExpired
-	}
-	if header.Revision > last.revision {
-		last.key, last.revision, last.clusterID = key, header.Revision, header.ClusterId
-	}
-	return nil
-}
-
-// putChunks adds the chunks to m, and returns when all are acknowledged.
-func (c *Client) putChunks(ctx context.Context, key string, m *manifest, data io.Reader) (*lastChunk, error) {
-	ctx, fail := context.WithCancelCause(idempotent(ctx))
+// writeChunks returns when all are acknowledged.
+func (c *Client) writeChunks(ctx context.Context, upload message, data io.Reader) (total uint64, err error) {
+	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var running sync.WaitGroup
-	last := new(lastChunk)
-	slots, buffer, marker := make(chan struct{}, chunksInFlight), make([]byte, m.chunkSize), m.marker(key)
-	for isLast := false; !isLast && ctx.Err() == nil; {
-		size, err := fill(data, buffer)
-		isLast = err == io.EOF
-		if err != nil && !isLast {
+	slots, buffer := make(chan struct{}, chunksInFlight), make([]byte, chunkSize)
+	for err == nil && ctx.Err() == nil {
+		var size int
+		if size, err = fill(data, buffer); err != nil && err != io.EOF {
 			fail(err)
-		} else if size > 0 && m.size == uint64(m.chunkSize)*chunksMax {
-			fail(errors.New("strongroom: a blob has at most 32 GiB"))
 		} else if size > 0 {
-			chunkKey := m.chunkKey(key, m.add(buffer[:size]))
-			put := clientv3.OpPut(chunkKey, string(buffer[:size]))
+			request := upload.number(3, total).text(4, string(buffer[:size]))
+			total += uint64(size)
 			slots <- struct{}{}
 			running.Go(func() {
-				header, err := c.writeIf(ctx, []clientv3.Cmp{exists(marker)}, put)
-				if err == nil {
-					err = last.add(chunkKey, header)
-				}
-				if err != nil {
+				if _, err := c.callBlob(ctx, "Write", request); err != nil {
 					fail(err)
 				}
 				<-slots
@@ -143,7 +111,7 @@ func (c *Client) putChunks(ctx context.Context, key string, m *manifest, data io
 		}
 	}
 	running.Wait()
-	return last, context.Cause(ctx)
+	return total, context.Cause(ctx)
 }
 
 // fill is like io.ReadFull, but does not confuse the end with a source that fails with io.ErrUnexpectedEOF, such as

@@ -153,6 +153,9 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     if (error == SR_API_AUTHENTICATION_FAILED || error == SR_API_USER_EMPTY) {
         return STRONGROOM_UNAUTHENTICATED;
     }
+    if (error == SR_API_UPLOAD_NOT_FOUND || error == SR_API_UPLOAD_INCOMPLETE) {
+        return STRONGROOM_EXPIRED; /* the latter: a promotion has lost a chunk */
+    }
     if (error == SR_API_REQUEST_CANCELED) {
         return STRONGROOM_CANCELLED;
     }
@@ -168,6 +171,8 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
         return STRONGROOM_NOT_FOUND;
     case SR_GRPC_PERMISSION_DENIED:
         return STRONGROOM_DENIED;
+    case SR_GRPC_DATA_LOSS:
+        return error == SR_API_NONE ? STRONGROOM_CORRUPT : STRONGROOM_REJECTED;
     case SR_GRPC_UNAUTHENTICATED:
         return STRONGROOM_UNAUTHENTICATED;
     case SR_GRPC_UNAVAILABLE:

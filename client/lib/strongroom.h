@@ -367,31 +367,50 @@ enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
 /* Fails waiting calls with CANCELLED and frees @cache (may be NULL). */
 void strongroom_cache_close(struct strongroom_cache *cache);
 
-/* ---- Blobs: values of up to 32 GiB, in chunks of 1 MiB under "@key/.sr-blob/"
- * (docs/formats/blob.md). *ret_blob is set like *ret_stream. A blob buffers about 6 MiB at most.
- * Only one call may use it at a time. ---- */
+/* ---- Blobs: values of up to 32 GiB, which are transferred in chunks of 1 MiB
+ * (docs/blobs.md). Delete one like any record. *ret_blob is set like *ret_stream. A blob buffers
+ * about 6 MiB at most. Only one call may use it at a time. ---- */
 
-/* Starts an upload to @key, which changes only at the commit. If this client disappears, the
- * cluster removes the upload after @ttl_seconds (0: 60). Options: NO_RENEWAL. Result: lease. */
+/* Whether @value, as a get, a watch, or the history returns it, is the descriptor of a blob. */
+bool strongroom_value_is_blob(struct strongroom_bytes value);
+/* Starts an upload to @key, which changes only at the commit. The upload expires after @ttl_seconds
+ * (0: 600) without a new chunk. */
 enum strongroom_code strongroom_blob_create(struct strongroom *client, struct strongroom_bytes key,
                                             int64_t ttl_seconds, struct strongroom_blob **ret_blob,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
 /* Appends @data, of any size. It waits only while four chunks are in flight, so a later call may
  * report its failure. After any error, the upload has failed: close it.
- * - Errors: EXPIRED if the upload has expired, or another client has committed or deleted a blob at
- *   the key since it started. */
+ * - Errors: EXPIRED. */
 enum strongroom_code strongroom_blob_write(struct strongroom_blob *blob,
                                            struct strongroom_bytes data,
                                            const struct strongroom_options *options,
                                            const struct strongroom_result **ret);
 /* Waits for all chunks, and then replaces the key's value with the blob atomically.
  * - Options: fence, repeat (on the same @blob).
- * - Result: blob, revision.
+ * - Result: revision.
  * - Errors: as for strongroom_blob_write. */
 enum strongroom_code strongroom_blob_commit(struct strongroom_blob *blob,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
+/* Waits for all chunks, but publishes nothing. Result: data, a secret that identifies the upload.
+ */
+enum strongroom_code strongroom_blob_finish(struct strongroom_blob *blob,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
+/* Add a put of a finished @upload to its @key, or of the blob that @source had before the
+ * transaction. A move also deletes @source, and needs space for two more operations in the
+ * transaction. Options: lease, PREVIOUS. The commit fails with EXPIRED or NOT_FOUND if the upload
+ * or the source is gone. */
+void strongroom_txn_publish_blob(struct strongroom_txn *txn, struct strongroom_bytes key,
+                                 struct strongroom_bytes upload,
+                                 const struct strongroom_options *options);
+void strongroom_txn_copy_blob(struct strongroom_txn *txn, struct strongroom_bytes source,
+                              struct strongroom_bytes key,
+                              const struct strongroom_options *options);
+void strongroom_txn_move_blob(struct strongroom_txn *txn, struct strongroom_bytes source,
+                              struct strongroom_bytes key,
+                              const struct strongroom_options *options);
 /* Opens the blob at @key for reading. Later changes to the key do not affect the reader.
  * - Options: revision, STALE.
  * - Result: blob, revision.
@@ -400,7 +419,7 @@ enum strongroom_code strongroom_blob_open(struct strongroom *client, struct stro
                                           struct strongroom_blob **ret_blob,
                                           const struct strongroom_options *options,
                                           const struct strongroom_result **ret);
-/* Reads up to @size verified bytes at @offset. Like pread, it may return fewer: it stops at the end
+/* Reads up to @size bytes at @offset. Like pread, it may return fewer: it stops at the end
  * of a chunk. After an error, you may call it again.
  * - Options: STALE.
  * - Result: data, which is empty only if @size is 0 or @offset is at or beyond the end.
@@ -409,15 +428,9 @@ enum strongroom_code strongroom_blob_open(struct strongroom *client, struct stro
 enum strongroom_code strongroom_blob_read(struct strongroom_blob *blob, int64_t offset, size_t size,
                                           const struct strongroom_options *options,
                                           const struct strongroom_result **ret);
-/* Frees @blob (may be NULL), and aborts an upload that is not committed. Does not block. A call
+/* Frees @blob (may be NULL), and aborts an upload that is not finished. Does not block. A call
  * that waits for its chunks fails with CANCELLED. It may be called after strongroom_close. */
 void strongroom_blob_close(struct strongroom_blob *blob);
-/* Deletes the blob at @key, and aborts uploads to it.
- * - Options: fence, repeat.
- * - Result: count (0 or 1), revision. */
-enum strongroom_code strongroom_blob_delete(struct strongroom *client, struct strongroom_bytes key,
-                                            const struct strongroom_options *options,
-                                            const struct strongroom_result **ret);
 
 /* ---- Indexes, which `strongroom index create` defines. The cluster updates them with every write.
  * A write that violates a unique index fails with DUPLICATE. ---- */
@@ -432,8 +445,6 @@ enum strongroom_code strongroom_find(struct strongroom *client,
                                      const struct strongroom_query *query,
                                      const struct strongroom_options *options,
                                      const struct strongroom_result **ret);
-/* Returns whether @key belongs to a blob's chunks or to an index. Skip such keys in a listing. */
-bool strongroom_key_is_reserved(struct strongroom_bytes key);
 
 /* ---- Erasure (docs/operations/erasure.md). A subject is a prefix such as "person/4711/" that
  * matches a configured pattern. The audit log stores @reason, so it must not identify the person.

@@ -45,7 +45,7 @@ enum strongroom_code {
         15, /* the application canceled the call, or closed its stream or client */
     STRONGROOM_PROTOCOL = 16, /* the server's response is invalid */
     STRONGROOM_REPLACED = 17, /* another cluster has replaced this one: see "Replacement" */
-    STRONGROOM_CORRUPT = 18,  /* a blob's chunk does not match its digest */
+    STRONGROOM_CORRUPT = 18,  /* a stored value or chunk cannot be decoded */
     STRONGROOM_DUPLICATE = 19 /* another record has this value in a unique index */
 };
 

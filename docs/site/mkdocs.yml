@@ -27,6 +27,7 @@ nav:
       - Changelog: CHANGELOG.md
   - Developers:
       - docs/modeling-records.md
+      - docs/blobs.md
       - docs/command.md
       - docs/api.md
       - Python: client/python/README.md
@@ -105,7 +106,6 @@ nav:
           - Archives: docs/formats/archive.md
           - Manifests: docs/formats/manifest.md
           - Audit log: docs/formats/audit.md
-          - Blobs: docs/formats/blob.md
           - Indexes: docs/formats/index-entries.md
   - Contributors:
       - CONTRIBUTING.md

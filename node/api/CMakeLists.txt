@@ -8,6 +8,7 @@ strongroom_library(sr_api
         auth/access.c auth/auth.c auth/login.c auth/password_rules.c
         auth/identities.c auth/passwords.c auth/sessions.c
         backup/backup.c
+        blob/blob.c blob/http.c
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
         cluster/switchover.c
         encryption/rotation.c

@@ -7,6 +7,7 @@
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/api/backup/backup.h"
+#include "node/api/blob/blob.h"
 #include "node/api/cluster/cluster.h"
 #include "node/api/encryption/encryption.h"
 #include "node/api/erasure/erasure.h"
@@ -28,6 +29,7 @@ static const struct api_service *const services[] = {&api_kv_service,
                                                      &api_erasure_service,
                                                      &api_watch_service,
                                                      &api_lock_service,
+                                                     &api_blob_service,
                                                      &api_cluster_service,
                                                      &api_cluster_admin_service,
                                                      &api_maintenance_service,
@@ -62,6 +64,9 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
 static bool encode(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command)
 {
     command->revocation_id = pending->call->revocation_id; /* not part of the request's size */
+    if (!api_resolve_blobs(api, pending, command)) {
+        return false;
+    }
     api_compress_values(api, command);
     return api_encrypt_values(api, pending, command);
 }

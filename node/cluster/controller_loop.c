@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/worker.h"
 #include "node/cluster/audit.h"
+#include "node/cluster/blobs.h"
 #include "node/cluster/erasure.h"
 #include "node/cluster/policy/task.h"
 #include "proto/command.h"
@@ -30,6 +31,7 @@ struct sr_controller_loop {
     Strongroom__Membership initial_members;
     Strongroom__MemberInfo members[SR_MEMBERS_MAX];
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
+    struct sr_blob_task blobs;
     struct sr_erasure_task erasure;
     struct sr_policy_task policy;
     struct sr_worker worker;
@@ -235,6 +237,7 @@ static void *run_rounds(void *arg)
                                   loop->options.config->policy.audit.budget_bytes);
         sr_audit_update_metrics(loop->options.store);
         sr_erasure_task_tick(&loop->erasure, &loop->options);
+        sr_blob_task_tick(&loop->blobs, &loop->options);
     }
     return NULL;
 }

@@ -322,6 +322,11 @@ bool sr_stream_found_port_closed(const struct sr_stream *stream)
     return stream->is_port_closed;
 }
 
+const char *sr_stream_server_name(const struct sr_stream *stream)
+{
+    return stream->ssl != NULL ? SSL_get_servername(stream->ssl, TLSEXT_NAMETYPE_host_name) : NULL;
+}
+
 const char *sr_stream_peer_address(const struct sr_stream *stream)
 {
     return stream->peer_address;

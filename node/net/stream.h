@@ -114,6 +114,8 @@ struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
 uint64_t sr_stream_peer_revocation_id(const struct sr_stream *stream);
 /* Returns the peer's address for logs, such as "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
+/* The host name in the TLS handshake (SNI), or NULL. Valid as long as @stream. */
+const char *sr_stream_server_name(const struct sr_stream *stream);
 
 /* Whether connecting failed with ECONNREFUSED. Also valid in on_close. */
 bool sr_stream_found_port_closed(const struct sr_stream *stream);

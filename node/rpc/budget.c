@@ -157,8 +157,9 @@ void rpc_budget_arrived(struct rpc_call *call, size_t size)
  * before other clients are affected. */
 bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
 {
+    bool is_incremental = call->is_stream || call->call.http != NULL;
     bool is_arriving =
-        call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_DISPATCHED);
+        call->state == RPC_CALL_BODY || (is_incremental && call->state == RPC_CALL_DISPATCHED);
     size_t half = sr_budget(SR_BUDGET_BODIES) / 2;
     size_t limit = rpc_is_unauthenticated(call->connection) ? half : 3 * half;
     if (!is_arriving || call->arriving_bytes + size <= TINY_BYTES) {
@@ -323,7 +324,9 @@ static bool is_body_too_slow(const struct rpc_call *call, uint64_t now_ns)
     uint64_t connection_bytes = call->connection->received_bytes - call->received_before;
     uint64_t rate = call->connection->loop->bodies.rate;
     bool has_started = !call->is_stream || call->body.size > 0;
-    return call->state == RPC_CALL_BODY && has_started && !call->unadmitted &&
+    bool is_awaited =
+        call->state == RPC_CALL_BODY || (call->state == RPC_CALL_DISPATCHED && call->awaits_chunk);
+    return is_awaited && has_started && !call->unadmitted &&
            (is_slower(connection_bytes, elapsed_ns, BODY_GRACE_NS, SR_BODY_RATE_MIN) ||
             (rate > 0 && is_slower(call->body.size, elapsed_ns, PRESSURE_GRACE_NS, rate)));
 }

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
+#include "node/rpc/transfer.h"
 #include "node/rpc/web.h"
 
 #define FREE_CALLS_MAX 1024
@@ -39,6 +40,7 @@ static struct rpc_call *alloc_call(struct rpc_loop *loop)
         .encoding = call->encoding,
         .token = call->token,
         .attribution = {.data = call->attribution.data, .capacity = call->attribution.capacity},
+        .transfer_headers = call->transfer_headers,
         .body = call->body,
         .reply = call->reply,
         .end_text = call->end_text};
@@ -115,6 +117,7 @@ enum rpc_call_state rpc_call_finish(struct rpc_call *call)
 void rpc_call_destroy(struct rpc_call *call)
 {
     sr_buf_close(&call->path);
+    sr_buf_close(&call->transfer_headers);
     sr_buf_close(&call->content_type);
     sr_buf_close(&call->encoding);
     sr_buf_wipe(&call->token);
@@ -149,6 +152,8 @@ void rpc_call_free(struct rpc_call *call)
     }
     unlink_call(call);
     rpc_download_free(call->download);
+    rpc_transfer_free(call);
+    recycle_buf(&call->transfer_headers);
     recycle_buf(&call->reply);
     recycle_buf(&call->end_text);
     recycle_buf(&call->path);

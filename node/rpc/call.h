@@ -18,6 +18,24 @@
 
 struct sr_call;
 
+/* The method of a plain HTTP transfer of a blob. Its request is empty. */
+#define SR_HTTP_BLOB_METHOD "/strongroom.v1.Blob/Http"
+
+/* Such a transfer. An upload ends with sr_call_reply and a PutResponse. A download sends its bytes
+ * with sr_call_send, and ends with sr_call_end. */
+struct sr_http {
+    bool is_upload;
+    struct sr_buf key;
+    int64_t revision;
+    /* Moves the next chunk of an upload to the empty @out, which stays so after the last. False:
+     * retry in on_wake. */
+    bool (*receive)(struct sr_call *call, struct sr_buf *out);
+    /* Describes the blob before a download, and sets the fields below to the bytes to send. */
+    void (*describe)(struct sr_call *call, int64_t size, const uint8_t digest[32]);
+    int64_t offset;
+    int64_t length;
+};
+
 /* See the functions below. */
 struct sr_call_operations {
     void (*reply)(struct sr_call *call, struct sr_buf *message);
@@ -40,6 +58,7 @@ struct sr_call {
     const char *token;    /* secret, from the metadata token or authorization; or "" */
     uint64_t started_ns;  /* monotonic */
     uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */
+    struct sr_http *http; /* NULL unless it is such a transfer */
     bool has_leader;      /* metadata hasleader: true */
     bool is_json;         /* it came through the JSON gateway */
     bool has_api_3_6;     /* metadata client-api-version: 3.6 or later */

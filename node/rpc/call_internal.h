@@ -25,7 +25,7 @@ enum rpc_call_state {
     RPC_CALL_RESPONDED,  /* the response is complete, but may not be sent yet */
 };
 
-enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_POST };
+enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_PUT, RPC_POST };
 
 #define RPC_NO_SLOT SIZE_MAX
 /* The initial window of a stream, as HTTP/2 defines it. */
@@ -51,6 +51,7 @@ struct rpc_call {
     bool number_malformed;
     bool attribution_malformed;
     bool has_origin; /* browsers add it to every POST (Fetch Standard, "Origin header") */
+    struct sr_buf transfer_headers; /* for transfer.c: names and values, each NUL-terminated */
     struct sr_buf attribution;
     uint64_t timeout_ns;   /* UINT64_MAX: none */
     size_t content_length; /* SIZE_MAX: unknown */
@@ -85,6 +86,7 @@ struct rpc_call {
     struct sr_rpc_account *account; /* may be NULL */
     uint64_t transfer_started_ns;   /* start of the rate measurement */
     uint64_t received_before;       /* received_bytes of the connection at transfer_started_ns */
+    bool awaits_chunk;              /* the service waits for the body of an upload (transfer.c) */
     bool unadmitted;                /* waiting for the rest of its window */
     size_t call_bytes;              /* the call itself */
     size_t large_bytes;     /* a message larger than the initial window, until the response */

@@ -294,6 +294,7 @@ bool rpc_http1_is_full(const struct rpc_http1 *http1)
 const char *rpc_http_reason(const char *status)
 {
     static const char *const lines[] = {"200 OK",
+                                        "206 Partial Content",
                                         "400 Bad Request",
                                         "401 Unauthorized",
                                         "403 Forbidden",
@@ -301,6 +302,7 @@ const char *rpc_http_reason(const char *status)
                                         "405 Method Not Allowed",
                                         "408 Request Timeout",
                                         "409 Conflict",
+                                        "416 Range Not Satisfiable",
                                         "429 Too Many Requests",
                                         "431 Request Header Fields Too Large",
                                         "500 Internal Server Error",

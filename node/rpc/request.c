@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/rpc/inflate.h"
+#include "node/rpc/transfer.h"
 #include "node/rpc/web.h"
 
 /* The connection window is replenished in steps of at least this size. */
@@ -445,6 +446,8 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
     if (call != NULL && rpc_budget_overflows(call, size)) {
         rpc_call_reject(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
                         sr_api_error_text(SR_API_TOO_MANY_REQUESTS));
+    } else if (call != NULL && call->call.http != NULL) {
+        rpc_transfer_data(call, data, size);
     } else if (call != NULL && call->is_stream) {
         receive_stream(call, data, size);
     } else if (call != NULL && call->state == RPC_CALL_BODY && call->json != NULL) {
@@ -467,7 +470,9 @@ void rpc_request_refill(struct rpc_connection *connection)
 /* Handles END_STREAM from the client. An incomplete message is an error. */
 static void end_of_request(struct rpc_call *call)
 {
-    if (call->is_stream) {
+    if (call->call.http != NULL) {
+        rpc_transfer_end_of_request(call);
+    } else if (call->is_stream) {
         half_close_stream(call);
     } else if (call->state == RPC_CALL_BODY && call->json != NULL) {
         message_complete(call);
@@ -486,6 +491,9 @@ void rpc_request_frame(struct rpc_connection *connection, const nghttp2_frame *f
     }
     if (call->state == RPC_CALL_HEADERS) {
         headers_complete(call);
+    }
+    if (call->call.http != NULL && call->state == RPC_CALL_BODY) {
+        dispatch_call(call); /* before its body */
     }
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
         end_of_request(call);

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "node/rpc/transfer.h"
 #include "node/rpc/web.h"
 #include "proto/attribution.h"
 
@@ -24,7 +25,7 @@ static void parse_method(struct rpc_call *call, struct sr_bytes value)
 {
     call->malformed = call->malformed || call->has_method;
     static const char *const names[] = {
-        [RPC_GET] = "GET", [RPC_HEAD] = "HEAD", [RPC_POST] = "POST"};
+        [RPC_GET] = "GET", [RPC_HEAD] = "HEAD", [RPC_PUT] = "PUT", [RPC_POST] = "POST"};
     call->has_method = true;
     for (enum rpc_method method = RPC_GET; method <= RPC_POST; method++) {
         call->method = is(value, names[method]) ? method : call->method;
@@ -278,6 +279,8 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     const struct known_header *known = find_header((struct sr_bytes){name, name_size});
     if (known != NULL) {
         known->parse(call, (struct sr_bytes){value, value_size});
+    } else if (call->method != RPC_POST) {
+        rpc_transfer_add_header(call, (const char *)name, (const char *)value);
     }
     return 0;
 }
@@ -293,7 +296,7 @@ bool rpc_request_reject_headers(struct rpc_call *call)
         rpc_response_reset(call, NGHTTP2_PROTOCOL_ERROR, SR_GRPC_INTERNAL);
     } else if (call->is_web && rpc_web_begin(call)) {
         return true;
-    } else if (call->method != RPC_POST) {
+    } else if (call->method != RPC_POST && call->call.http == NULL) {
         rpc_respond_status(call, "405", SR_GRPC_INTERNAL, "the request's method must be POST",
                            false);
     } else if (call->timeout_malformed) {

@@ -243,6 +243,10 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
     if (call->reply_left > 0) {
         return (ssize_t)taken;
     }
+    if (call->state == RPC_CALL_RESPONDED && call->call.http != NULL &&
+        call->end_code != SR_GRPC_OK) {
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* resets the stream */
+    }
     if (call->state == RPC_CALL_RESPONDED && call->is_web) {
         *data_flags |= NGHTTP2_DATA_FLAG_EOF;
         return (ssize_t)taken;
@@ -311,7 +315,9 @@ bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
         return false;
     }
     size_t before = begin_adding(call);
-    if (call->is_web) {
+    if (call->call.http != NULL) {
+        sr_buf_append(&call->reply, message->data, message->size);
+    } else if (call->is_web) {
         rpc_web_put_message(call, sr_buf_bytes(message));
     } else {
         sr_buf_append_u8(&call->reply, 0); /* not compressed */
@@ -327,7 +333,7 @@ bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
 void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *text)
 {
     sr_check(call->streams && call->state != RPC_CALL_RESPONDED);
-    if (call->is_web) {
+    if (call->is_web && call->call.http == NULL) {
         size_t before = begin_adding(call);
         rpc_web_put_end(call, code, text);
         end_adding(call, before);

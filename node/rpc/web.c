@@ -21,8 +21,10 @@
 #include "base/clock.h"
 #include "base/json/stream.h"
 #include "node/rpc/http1.h"
+#include "node/rpc/transfer.h"
 #include "node/rpc/web.h"
 #include "proto/from_json.h"
+#include "proto/rpc.pb-c.h"
 
 #define JSON "application/json"
 /* A larger response is converted in fragments of this size, as the client reads it. */
@@ -51,7 +53,7 @@ static const char *const http_statuses[SR_RPC_CODES] = {
 
 /* ---- Headers ---- */
 
-#define HEADERS_MAX 9
+#define HEADERS_MAX 10
 
 struct head {
     nghttp2_nv headers[HEADERS_MAX];
@@ -81,11 +83,24 @@ static void begin_response(struct rpc_call *call, const char *status, const char
     const struct sr_rpc *rpc = call->connection->loop->rpc;
     if (rpc->is_admin) {
         add_header(&head, "content-security-policy", rpc->page_policy);
+    }
+    if (rpc->is_admin || call->call.http != NULL) {
         add_header(&head, "x-content-type-options", "nosniff");
         add_header(&head, "cache-control", "no-store");
     }
+    const struct rpc_transfer *transfer = rpc_transfer_of(call);
+    if (transfer != NULL && strcmp(type, JSON) != 0 && transfer->etag[0] != 0) {
+        add_header(&head, "accept-ranges", "bytes");
+        add_header(&head, "etag", transfer->etag);
+        if (transfer->content_range[0] != 0) {
+            add_header(&head, "content-range", transfer->content_range);
+        }
+    }
     if (strcmp(status, "405") == 0) {
-        add_header(&head, "allow", call->json != NULL ? "POST" : "GET, HEAD");
+        add_header(&head, "allow",
+                   call->json != NULL ? "POST"
+                   : transfer != NULL ? "GET, HEAD, PUT"
+                                      : "GET, HEAD");
     }
     if (length != SIZE_MAX) {
         snprintf(length_text, sizeof(length_text), "%zu", length);
@@ -166,6 +181,10 @@ static void put_error(struct rpc_call *call, enum sr_grpc_code code, const char 
 void rpc_web_fail(struct rpc_call *call, const char *status, enum sr_grpc_code code,
                   const char *text)
 {
+    if (code == SR_GRPC_OK && call->call.http != NULL) {
+        rpc_web_begin_stream(call, NULL); /* a download without a body */
+        return;
+    }
     sr_buf_clear(&call->reply);
     if (code != SR_GRPC_OK) { /* an empty stream can finish with OK */
         put_error(call, code, text, &call->reply);
@@ -236,7 +255,13 @@ void rpc_web_put_end(struct rpc_call *call, enum sr_grpc_code code, const char *
 
 void rpc_web_begin_stream(struct rpc_call *call, nghttp2_data_source_read_callback read)
 {
-    begin_response(call, "200", JSON, SIZE_MAX, read);
+    const struct rpc_transfer *transfer = rpc_transfer_of(call);
+    if (transfer != NULL) {
+        begin_response(call, transfer->status, "application/octet-stream", transfer->content_length,
+                       read);
+    } else {
+        begin_response(call, "200", JSON, SIZE_MAX, read);
+    }
 }
 
 /* ---- Large unary responses: call->reply holds the protobuf ---- */
@@ -303,7 +328,9 @@ static void reply_json(struct sr_call *public_call, struct sr_buf *message)
     rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, public_call, SR_GRPC_OK, true);
     if (message->size <= FRAGMENT_BYTES) {
-        sr_to_json(call->json->response, packed, &call->reply);
+        sr_to_json(call->json != NULL ? call->json->response
+                                      : &etcdserverpb__put_response__descriptor,
+                   packed, &call->reply);
         sr_buf_clear(message);
         send_reply(call, "200", JSON);
         return;
@@ -374,6 +401,22 @@ static bool is_below_v3(const char *path)
     return strncmp(path, "/v3/", 4) == 0 || strncmp(path, "/v3beta/", 8) == 0;
 }
 
+/* Returns true if it has responded. */
+static bool begin_transfer(struct rpc_call *call)
+{
+    const char *error = rpc_transfer_begin(call);
+    call->call.operations = &rpc_web_operations;
+    if (rpc_transfer_is_from_browser(call)) {
+        respond_text(call, "403",
+                     "requests from web pages, or for another host, are not allowed\n");
+    } else if (call->method == RPC_POST || call->method == RPC_OTHER_METHOD) {
+        respond_text(call, "405", "Method Not Allowed\n");
+    } else if (error != NULL) {
+        rpc_call_reject(call, SR_GRPC_INVALID_ARGUMENT, error);
+    }
+    return call->state == RPC_CALL_RESPONDED;
+}
+
 bool rpc_web_begin(struct rpc_call *call)
 {
     const char *path = call->call.path;
@@ -391,6 +434,8 @@ bool rpc_web_begin(struct rpc_call *call)
         call->call.path = call->json->path;
         call->call.operations = &rpc_web_operations;
         return false;
+    } else if (strncmp(path, RPC_TRANSFER_PATH, strlen(RPC_TRANSFER_PATH)) == 0) {
+        return begin_transfer(call);
     } else if (is_below_v3(path)) {
         respond_text(call, "404", "Not Found\n");
     } else {

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "proto/audit.pb-c.h"
+#include "proto/blob.pb-c.h"
 #include "proto/message.h"
 #include "proto/policy.pb-c.h"
 #include "storage/audit/block.h"
@@ -177,6 +178,11 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         add_number(description, "limit", (uint64_t)range->limit);
         add_number(description, "keys_only", range->keys_only != 0);
         add_number(description, "count_only", range->count_only != 0);
+    }
+    if (request->descriptor == &strongroom__v1__blob_read_request__descriptor) {
+        const Strongroom__V1__BlobReadRequest *read = (const void *)request;
+        add_number(description, "revision", (uint64_t)read->revision);
+        add_number(description, "offset", (uint64_t)read->offset);
     }
     if (request->descriptor == &strongroom__v1__audit_read_request__descriptor) {
         /* The entry also covers the calls that continue this one, with any end and any filters. */

@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "proto/blob.pb-c.h"
+#include "proto/command.pb-c.h"
 #include "proto/history.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
@@ -84,7 +86,19 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
 {
     if (request->descriptor == &etcdserverpb__put_request__descriptor) {
         const Etcdserverpb__PutRequest *put = (const void *)request;
+        if (put->blob != NULL && put->blob->copy.len > 0) {
+            sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(put->blob->copy), single_key);
+        }
         add_write(keys, SR_AUDIT_PUT, put->prev_kv, sr_bytes_from(put->key), single_key);
+    } else if (request->descriptor == &strongroom__v1__blob_read_request__descriptor) {
+        const Strongroom__V1__BlobReadRequest *read = (const void *)request;
+        sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(read->key), single_key);
+    } else if (request->descriptor == &strongroom__v1__blob_upload_request__descriptor) {
+        const Strongroom__V1__BlobUploadRequest *upload = (const void *)request;
+        sr_audit_keys_add(keys, SR_AUDIT_ABOUT, sr_bytes_from(upload->key), single_key);
+    } else if (request->descriptor == &strongroom__blob_upload__descriptor) {
+        const Strongroom__BlobUpload *upload = (const void *)request;
+        sr_audit_keys_add(keys, SR_AUDIT_ABOUT, sr_bytes_from(upload->key), single_key);
     } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = (const void *)request;
         sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(range->key),

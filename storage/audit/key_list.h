@@ -36,8 +36,8 @@ void sr_audit_keys_add_prefix(struct sr_buf *keys, enum sr_audit_use use, struct
 void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *txn,
                           struct sr_reader *path);
 
-/* Appends the keys of a Range, Put, DeleteRange, Txn, or History.List. Returns false for other
- * requests. */
+/* Appends the keys of a Range, Put, DeleteRange, Txn, History.List, or a blob's request. Returns
+ * false for other requests. */
 bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request);
 
 /* Reads the next item. Returns false at the end of the list. */

@@ -69,7 +69,7 @@ static int check_included(struct hasher *hasher, const struct sr_snapshot_versio
 static int add_version(struct hasher *hasher, struct sr_snapshot_version *item, struct sr_err *err)
 {
     struct sr_etcd_hash *result = hasher->result;
-    if (item->version.mod_revision > result->revision) {
+    if (item->version.mod_revision > result->revision || sr_key_is_internal(item->key)) {
         return SR_OK;
     }
     if (item->version.mod_revision <= result->compact_revision) {

@@ -33,6 +33,7 @@
 #include "storage/etcd/users.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"
+#include "storage/state/blob/format.h"
 
 /* ---- Subjects ----
  *
@@ -353,6 +354,21 @@ static int add_version(struct importer *importer, const struct sr_snapshot_versi
     return status;
 }
 
+/* A snapshot that Strongroom saved has its blobs as they are stored. */
+static int mark_blob(struct sr_snapshot_version *item, struct sr_err *err)
+{
+    if (!sr_value_is_descriptor(item->value) || sr_key_is_internal(item->key)) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
+    if (!sr_blob_unpack(item->value, &blob)) {
+        return sr_err_set(err, SR_INVALID, "revision %" PRId64 ": a descriptor without its blob",
+                          item->version.mod_revision);
+    }
+    item->version.plain_size = item->version.value_size - SR_BLOB_TRAILER_BYTES;
+    return SR_OK;
+}
+
 static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct importer *importer = arg;
@@ -376,6 +392,7 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
         meta->version = pair->version;
         meta->lease = pair->lease;
         meta->value_size = (uint32_t)pair->value.len;
+        SR_TRY(mark_blob(&version, err));
         subjects_encrypt(&importer->subjects, &version);
     }
     return add_version(importer, &version, err);

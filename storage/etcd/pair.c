@@ -4,6 +4,7 @@
  */
 #include "storage/etcd/pair.h"
 
+#include "proto/blob.h"
 #include "proto/kv.pb-c.h"
 #include "proto/message.h"
 
@@ -36,7 +37,8 @@ static int decode(struct etcd_decoder *decoder, struct sr_view *view,
         SR_TRY(sr_subject_decrypt(sr_view_cipher(view), item->key, item->value, out->data, err));
         item->value = (struct sr_bytes){out->data, item->value.size - SR_SUBJECT_OVERHEAD_BYTES};
     }
-    if (item->version.plain_size == 0) {
+    /* A blob keeps its key, so that an import can read its chunks. */
+    if (item->version.plain_size == 0 || sr_value_is_descriptor(item->value)) {
         return SR_OK;
     }
     struct sr_buf *out = &decoder->decompressed;

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/blob.h"
 #include "proto/limits.h"
 
 #define LEVEL            1
@@ -167,6 +168,10 @@ static size_t decompress_frame(ZSTD_DCtx *context, struct sr_dictionaries *dicti
 int sr_decompress(struct sr_decompressor *decompressor, struct sr_dictionaries *dictionaries,
                   struct sr_bytes frame, size_t plain_size, struct sr_buf *out, struct sr_err *err)
 {
+    if (sr_value_is_descriptor(frame) && plain_size < frame.size) {
+        sr_buf_append(out, frame.data, plain_size);
+        return SR_OK;
+    }
     if (decompressor->context == NULL) {
         /* Decompression in one call allocates nothing more, so memory cannot affect its result. */
         decompressor->context = ZSTD_createDCtx();

@@ -4,6 +4,9 @@
  * frame (RFC 8878) with its content size and checksum, and the ID of its dictionary if it has one
  * (decision 0172). Only the version's header, not these bytes, marks a value as compressed.
  *
+ * The value of a blob is marked too. It decompresses to its descriptor, so that no read reveals the
+ * key that follows (decision 0175).
+ *
  * The zero value of a compressor or decompressor is ready for use, by one thread at a time.
  */
 #ifndef SR_STORAGE_MVCC_COMPRESSION_H

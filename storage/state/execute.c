@@ -13,6 +13,8 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/auth/users_state.h"
 #include "storage/state/backup/catalog.h"
+#include "storage/state/blob/blob_command.h"
+#include "storage/state/blob/source.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/cluster/promotion.h"
 #include "storage/state/erasure/subject_command.h"
@@ -45,6 +47,7 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
         }
         SR_TRY(status);
     }
+    SR_TRY(sr_blob_check(change->view, request, ret_error, err));
     if (*ret_error != SR_API_NONE) {
         return SR_OK;
     }
@@ -179,6 +182,9 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         SR_TRY(sr_lease_apply(&change, command->lease, outcome->term, grantor_of(store, command),
                               reply, &outcome->error, err));
+        break;
+    case STRONGROOM__COMMAND__OPERATION_BLOB:
+        SR_TRY(sr_blob_apply(&change, command->blob, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
         SR_TRY(sr_audit_execute(store, command->audit, &outcome->error, err));

@@ -25,7 +25,7 @@ LIMITS = {"entry_cpu_s": 2, "memory_mib": 256, "disk_mib_per_call": 128}
 DISK_BYTES_PER_BYTE_SENT = 32  # not counted toward disk_mib_per_call
 TIMEOUT_S = 60
 ALL = {"key": b"jobs/", "range_end": b"jobs0"}
-MARKER = b"jobs/a/.sr-blob/" + b"0" * 32 + b"/"
+MARKER = b"jobs/a/prefixed/" + b"0" * 32 + b"/"
 
 CALLS = ["attach", "attach_untaken", "copy", "put_previous", "compare", "count", "list", "sort", "past", "own_puts",
          "read_only", "lease_keys"]

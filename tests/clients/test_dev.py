@@ -128,3 +128,8 @@ def test_where_it_looks_for_the_node(tmp_path):
 @pytest.mark.parametrize("words", ["--port 65536", "--port=", "--port -1", "-o xml"])
 def test_wrong_usage(words):
     assert run(STRONGROOM, "dev", *words.split(), code=2).stderr
+
+
+def test_curl_streams_a_blob_through_the_proxy():
+    script = """url=$ETCDCTL_ENDPOINTS/v3/blobs/a; seq 500000 | curl -sSfT- $url >/dev/null; curl -sSf $url | wc -l; curl -sSfr -7 $url"""
+    assert run(STRONGROOM, "dev", "--plaintext", "--", "sh", "-ec", script).stdout == "500000\n500000\n"

@@ -151,7 +151,7 @@ def use_records(strongroom, client):
     with client.create_blob("care/1/b") as writer:
         writer.write(bytes(3 << 19))
     with client.open_blob("care/1/b") as reader:
-        assert len(reader.read()) == 3 << 19 and client.delete_blob("care/1/b")
+        assert len(reader.read()) == 3 << 19 and client.delete("care/1/b")
     assert client.erase("care/1/", "requested").state == client.erasure("care/1/").state
     client.cancel_erasure("care/1/", "a mistake")
 
@@ -227,11 +227,10 @@ def test_an_export_continues_after_an_unreadable_record(cluster, strongroom, pro
     keys = [f"{subject}k{i:03}" for i in range(200)]
     for part in (keys[:100], keys[100:]):
         root.transaction([], [strongroom.txn.put(key, "corrupt" if key == keys[bad] else "intact") for key in part])
-    with root.create_blob("care/other/letter") as letter:
-        letter.write(b"Dear Ada")
-    root.put(f"{subject}a-blob-without-chunks", root.get("care/other/letter").value)
+    with root.create_blob(f"{subject}a-blob") as letter:
+        letter.write(b"corrupt")
     proxy.on_response = lambda message, context: b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
-    for words, marked in (([subject], []), (["--subject", subject, "--no-audit"], [f"{subject}a-blob-without-chunks", keys[bad]])):
+    for words, marked in (([subject], []), (["--subject", subject, "--no-audit"], [f"{subject}a-blob", keys[bad]])):
         out = tmp_path / str(len(words))
         done = cluster.strongroom("export", *words, "--file", out, "--endpoints", proxy.tls_endpoint, *STATED,
                                   check=False)

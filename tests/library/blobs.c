@@ -71,24 +71,24 @@ TEST(a_blob_appears_at_its_commit)
     EXPECT(INVALID, blob_read, reader, 0, 1, NULL);
     strongroom_blob_close(reader);
     EXPECT(OK, blob_commit, blob, NULL);
-    struct strongroom_blob_info info = *last->blob;
-    assert_int_equal(info.size, SIZE);
+    int64_t revision = last->revision;
     EXPECT(INVALID, blob_write, blob, part(0, 1), NULL);
     strongroom_blob_close(blob);
     reader = open_at(0);
-    assert_memory_equal(last->blob, &info, sizeof(info));
+    assert_int_equal(last->blob->size, SIZE);
+    assert_int_equal(last->blob->mod_revision, revision);
     EXPECT(OK, blob_read, reader, 2 * MIB - 3, 100, NULL);
     assert_int_equal(last->data.size, 3);
     assert_memory_equal(last->data.data, content + (size_t)2 * MIB - 3, 3);
     assert_content(reader, part(0, SIZE), 300000);
-    assert_int_equal(count_below("b"), 8);
+    assert_int_equal(count_below("b"), 1);
 
     for (size_t size = 0; size <= MIB; size += MIB) {
         upload(part(1, size));
         assert_content(open_at(0), part(1, size), SIZE);
-        assert_int_equal(count_below("b"), 1 + size / MIB);
+        assert_int_equal(count_below("b"), 1);
     }
-    EXPECT(OK, blob_delete, db, T("b"), NULL);
+    EXPECT(OK, delete, db, T("b"), NULL);
     assert_int_equal(last->count, 1);
     assert_int_equal(count_below("b"), 0);
 }
@@ -108,58 +108,29 @@ TEST(a_reader_keeps_its_version_until_it_is_compacted)
     assert_content(current, part(5, 20), SIZE);
 }
 
-TEST(the_first_of_two_uploads_to_commit_succeeds)
+TEST(a_transaction_publishes_copies_and_moves)
 {
-    struct strongroom_blob *loser = begin_upload(part(0, MIB));
     upload(part(9, 9));
-    EXPECT(EXPIRED, blob_commit, loser, NULL);
-    strongroom_blob_close(loser);
+    struct strongroom_txn *txn = strongroom_txn_new();
+    struct strongroom_blob *blob = begin_upload(part(0, MIB + 1));
+    EXPECT(OK, blob_finish, blob, NULL);
+    strongroom_blob_close(blob);
+    strongroom_txn_publish_blob(txn, T("b"), last->data, NULL);
+    strongroom_txn_copy_blob(txn, T("b"), T("old"), NULL);
+    EXPECT(OK, commit, db, txn, NULL);
+    EXPECT(EXPIRED, commit, db, txn, NULL);
+    assert_content(open_at(0), part(0, MIB + 1), SIZE);
+
+    strongroom_txn_reset(txn);
+    strongroom_txn_move_blob(txn, T("old"), T("b"), WITH(.flags = STRONGROOM_PREVIOUS));
+    EXPECT(OK, commit, db, txn, NULL);
+    assert_true(strongroom_value_is_blob(last->responses[0].records[0].value));
+    EXPECT(NOT_FOUND, commit, db, txn, NULL);
+    strongroom_txn_free(txn);
     assert_content(open_at(0), part(9, 9), SIZE);
-    assert_int_equal(count_below("b"), 2);
-}
-
-TEST(the_cluster_removes_aborted_and_expired_uploads)
-{
-    int64_t left = getenv("SERVER_IS_ETCD") != NULL; /* it leaves the chunk */
-    upload(part(0, 10));
-    struct strongroom_blob *blob = begin_upload(part(0, MIB));
-    WAIT_UNTIL(count_below("b") == 4);
-    strongroom_blob_close(blob);
-    WAIT_UNTIL(count_below("b") == 2 + left);
-
-    EXPECT(OK, blob_create, db, T("b"), 2, &blob, WITH(.flags = STRONGROOM_NO_RENEWAL));
-    int64_t lease = last->lease;
-    EXPECT(OK, blob_write, blob, part(0, MIB), NULL);
-    WAIT_UNTIL(strongroom_lease_info(db, lease, NULL, NULL) == STRONGROOM_NOT_FOUND);
-    WAIT_UNTIL(count_below("b") <= 2 + 2 * left);
-    EXPECT(EXPIRED, blob_commit, blob, NULL);
-    strongroom_blob_close(blob);
-    assert_content(open_at(0), part(0, 10), SIZE);
-    upload(part(0, 10));
-    assert_int_equal(count_below("b"), 2);
-}
-
-TEST(a_modified_chunk_is_detected)
-{
-    char key[100];
-    upload(part(0, MIB + 5));
-    EXPECT(OK, get, db, T("b/"), WITH(.flags = STRONGROOM_PREFIX | STRONGROOM_KEYS_ONLY));
-    assert_true(strongroom_key_is_reserved(last->records[1].key));
-    snprintf(key, sizeof(key), "%.*s", (int)last->records[1].key.size, last->records[1].key.data);
-    EXPECT(OK, put, db, T(key), T("wrong"), NULL);
-    struct strongroom_blob *blob = open_at(0);
-    EXPECT(CORRUPT, blob_read, blob, MIB + 1, 1, NULL);
-    EXPECT(OK, blob_read, blob, 1, 1, NULL);
-    strongroom_blob_close(blob);
-    EXPECT(OK, delete, db, T(key), NULL);
-    blob = open_at(0);
-    EXPECT(NOT_FOUND, blob_read, blob, MIB, 1, NULL);
-    strongroom_blob_close(blob);
     EXPECT(OK, put, db, T("b"), T("plain"), NULL);
     EXPECT(INVALID, blob_open, db, T("b"), &blob, NULL);
     strongroom_blob_close(blob);
-    EXPECT(INVALID, blob_create, db, T(key), 0, &blob, NULL);
-    assert_null(blob);
 }
 
 TEST(calls_complete_asynchronously)
@@ -219,9 +190,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RUN(a_blob_appears_at_its_commit),
         RUN(a_reader_keeps_its_version_until_it_is_compacted),
-        RUN(the_first_of_two_uploads_to_commit_succeeds),
-        RUN(the_cluster_removes_aborted_and_expired_uploads),
-        RUN(a_modified_chunk_is_detected),
+        RUN(a_transaction_publishes_copies_and_moves),
         RUN(calls_complete_asynchronously),
         RUN(a_failed_write_prevents_the_commit),
         RUN(the_error_for_a_large_value_points_to_blobs),

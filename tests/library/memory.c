@@ -189,7 +189,7 @@ static void use_blobs(struct strongroom *client)
         assert_int_equal(result->data.size, large.size - (size_t)offset);
     }
     strongroom_blob_close(blob);
-    RETRY(blob_delete, client, T("blob"));
+    RETRY(delete, client, T("blob"));
     assert_int_equal(result->count, 1);
 }
 

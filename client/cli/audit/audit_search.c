@@ -15,7 +15,6 @@
 #include "client/cli/util/text.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
 
 static const char *const field_names[SR_AUDIT_KEYS] = {
@@ -139,20 +138,6 @@ static bool use_matches(const struct audit_query *query, const struct sr_audit_e
     return use == SR_AUDIT_READ || use == SR_AUDIT_COMPARE ? query->reads : query->writes;
 }
 
-/* A key includes the chunks of its blob, which can be read without the manifest. */
-static bool includes_key(const struct audit_query *query, struct sr_bytes keys)
-{
-    char chunks[SR_KEY_BYTES_MAX + sizeof(SR_BLOB_INFIX)];
-    struct sr_bytes key = sr_bytes_of(query->key);
-    bool matches = sr_audit_keys_match(keys, key, query->is_prefix);
-    if (matches || query->is_prefix || key.size > SR_KEY_BYTES_MAX) {
-        return matches;
-    }
-    memcpy(chunks, key.data, key.size);
-    memcpy(chunks + key.size, SR_BLOB_INFIX, sizeof(SR_BLOB_INFIX));
-    return sr_audit_keys_match(keys, sr_bytes_of(chunks), true);
-}
-
 static bool keys_match(const struct audit_query *query, const struct sr_audit_entry *entry)
 {
     struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
@@ -161,8 +146,9 @@ static bool keys_match(const struct audit_query *query, const struct sr_audit_en
     bool matches = query->key == NULL && !query->reads && !query->writes;
     for (size_t at = 0; !matches && sr_audit_keys_next(&reader, &key); at = reader.offset) {
         struct sr_bytes one = {keys.data + at, reader.offset - at};
-        matches =
-            use_matches(query, entry, key.use) && (query->key == NULL || includes_key(query, one));
+        matches = use_matches(query, entry, key.use) &&
+                  (query->key == NULL ||
+                   sr_audit_keys_match(one, sr_bytes_of(query->key), query->is_prefix));
     }
     return matches;
 }

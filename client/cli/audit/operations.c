@@ -10,7 +10,7 @@
 
 /* Operations that are not named after a command. */
 static const char events[] =
-    "range,range_stream,watch,repeated,history.list,import,restore,restore.delete,"
+    "range,range_stream,watch,repeated,history.list,import,restore,restore.delete,blob.read,"
     "index.create,index.drop,index.find,"
     "audit.left_out,audit.read,backup.create,cluster.drain,lease.lease_time_to_live,"
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"
@@ -103,9 +103,8 @@ bool audit_operations_include_reads(const char *wanted)
 {
     bool includes = false;
     while (!includes && wanted != NULL) {
-        includes = selects_any(
-            take_name(&wanted),
-            "range,range_stream,txn,watch,history.list,index.find,lease.lease_time_to_live");
+        includes = selects_any(take_name(&wanted), "range,range_stream,txn,watch,history.list,"
+                                                   "index.find,blob.read,lease.lease_time_to_live");
     }
     return includes;
 }

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom blob put`, `get`, and `del`.
+ * Implements `strongroom blob put`, `get`, `copy`, and `move`.
  */
+#include "client/cli/kv/blob.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/outfile.h"
 #include "client/cli/util/progress.h"
+#include "proto/limits.h"
 
 #define PIECE_BYTES ((size_t)1 << 20) /* a whole chunk, which the library need not copy */
 
@@ -23,7 +25,7 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
     uint64_t total = 0;
     (void)sr_buf_extend(&piece, PIECE_BYTES);
     for (ssize_t size = 1; code == EXIT_DONE && size > 0;) {
-        if (!command_poll(ctx, fd, -1)) { /* sends chunks and renews the lease meanwhile */
+        if (!command_poll(ctx, fd, -1)) { /* sends chunks meanwhile */
             continue;
         }
         size = read(fd, piece.data, PIECE_BYTES);
@@ -42,39 +44,69 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
     return code;
 }
 
-static int commit(struct command_context *ctx, struct strongroom_blob *blob)
+int blob_upload_file(struct command_context *ctx, struct strongroom_bytes key, const char *path,
+                     struct strongroom_txn *txn)
 {
-    if (strongroom_blob_commit(blob, &ctx->options, command_result(ctx)) != STRONGROOM_OK) {
-        /* Not command_fail: another process cannot repeat this request ID. */
-        return output_failed_call(ctx->command, ctx->result, sr_remote_hint(ctx->result));
-    }
-    const struct strongroom_blob_info *info = ctx->result->blob;
-    json_t *object = records_blob_json(info);
-    json_object_set_new(object, "revision", json_integer(info->mod_revision));
-    output_result(object, "written %lld bytes at revision %lld\n", (long long)info->size,
-                  (long long)info->mod_revision);
-    return EXIT_DONE;
-}
-
-static int put_blob(struct command_context *ctx)
-{
-    bool is_stdin = ctx->file == NULL || strcmp(ctx->file, "-") == 0;
-    int fd = is_stdin ? STDIN_FILENO : open(ctx->file, O_RDONLY | O_CLOEXEC);
+    bool is_stdin = path == NULL || strcmp(path, "-") == 0;
+    int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return command_usage(ctx, "open %s: %s", ctx->file, strerror(errno));
+        return command_usage(ctx, "open %s: %s", path, strerror(errno));
     }
     struct strongroom *client = command_client(ctx);
     struct strongroom_blob *blob = NULL;
-    int code = strongroom_blob_create(client, command_arg(ctx, 0), option_number(ctx, "--ttl", 0),
-                                      &blob, NULL, command_result(ctx)) == STRONGROOM_OK
+    int code = strongroom_blob_create(client, key, option_number(ctx, "--ttl", 0), &blob, NULL,
+                                      command_result(ctx)) == STRONGROOM_OK
                    ? write_input(ctx, blob, fd)
-                   : output_failed_call(ctx->command, ctx->result, sr_remote_hint(ctx->result));
-    code = code == EXIT_DONE ? commit(ctx, blob) : code;
+                   : command_fail(ctx);
+    if (code == EXIT_DONE &&
+        strongroom_blob_finish(blob, NULL, command_result(ctx)) != STRONGROOM_OK) {
+        code = command_fail(ctx);
+    } else if (code == EXIT_DONE) {
+        strongroom_txn_publish_blob(txn, key, ctx->result->data,
+                                    &(struct strongroom_options){.lease = ctx->options.lease});
+    }
     strongroom_blob_close(blob);
     if (!is_stdin) {
         close(fd);
     }
     return code;
+}
+
+SR_DEFINE_AUTO_PTR(strongroom_txn_free, struct strongroom_txn *);
+
+/* Another process cannot repeat the request ID of an upload. */
+static int commit(struct command_context *ctx, const struct strongroom_txn *txn, bool can_repeat)
+{
+    struct strongroom *client = command_client(ctx);
+    if (strongroom_commit(client, txn, &ctx->options, command_result(ctx)) != STRONGROOM_OK) {
+        return can_repeat
+                   ? command_fail(ctx)
+                   : output_failed_call(ctx->command, ctx->result, sr_remote_hint(ctx->result));
+    }
+    json_int_t revision = ctx->result->revision;
+    output_result(json_pack("{sI}", "revision", revision), "written at revision %lld\n", revision);
+    return EXIT_DONE;
+}
+
+static int put_blob(struct command_context *ctx)
+{
+    SR_AUTO_PTR(strongroom_txn_free) struct strongroom_txn *txn = strongroom_txn_new();
+    int code = blob_upload_file(ctx, command_arg(ctx, 0), ctx->file, txn);
+    return code == EXIT_DONE ? commit(ctx, txn, false) : code;
+}
+
+static int copy_blob(struct command_context *ctx)
+{
+    SR_AUTO_PTR(strongroom_txn_free) struct strongroom_txn *txn = strongroom_txn_new();
+    strongroom_txn_copy_blob(txn, command_arg(ctx, 0), command_arg(ctx, 1), NULL);
+    return commit(ctx, txn, true);
+}
+
+static int move_blob(struct command_context *ctx)
+{
+    SR_AUTO_PTR(strongroom_txn_free) struct strongroom_txn *txn = strongroom_txn_new();
+    strongroom_txn_move_blob(txn, command_arg(ctx, 0), command_arg(ctx, 1), NULL);
+    return commit(ctx, txn, true);
 }
 
 /* ---- get ---- */
@@ -131,36 +163,47 @@ static int get_blob(struct command_context *ctx)
     return code;
 }
 
-/* ---- del ---- */
+/* ---- Exports ---- */
 
-static int delete_blob(struct command_context *ctx)
+void blob_export_line(FILE *out, const struct strongroom_record *record, int64_t offset,
+                      struct strongroom_bytes data)
 {
-    struct strongroom *client = command_client(ctx);
-    if (strongroom_blob_delete(client, command_arg(ctx, 0), &ctx->options, command_result(ctx)) !=
-        STRONGROOM_OK) {
-        return command_fail(ctx);
+    json_t *line = text_to_json(json_pack("{ss}", "type", "blob_data"), "key", record->key);
+    json_object_set_new(line, "mod_revision", json_integer(record->mod_revision));
+    json_object_set_new(line, "offset", json_integer(offset));
+    output_object_to(out, text_to_json(line, "data", data));
+}
+
+bool blob_export_data(struct command_context *ctx, struct strongroom_blob *blob,
+                      const struct strongroom_record *record, FILE *out)
+{
+    const struct strongroom_options options = {.flags = ctx->options.flags & STRONGROOM_STALE};
+    for (int64_t offset = 0; !ferror(out); offset += (int64_t)ctx->result->data.size) {
+        if (strongroom_blob_read(blob, offset, SIZE_MAX, &options, command_result(ctx)) !=
+            STRONGROOM_OK) {
+            return false;
+        }
+        if (ctx->result->data.size == 0) {
+            break;
+        }
+        blob_export_line(out, record, offset, ctx->result->data);
     }
-    json_int_t count = ctx->result->count;
-    json_int_t revision = ctx->result->revision;
-    output_result(json_pack("{sI sI}", "deleted", count, "revision", revision),
-                  "deleted %lld at revision %lld\n", count, revision);
-    return EXIT_DONE;
+    return true;
 }
 
 const struct command blob_commands[] = {
     GROUP("blob", "store documents that are too large for one value",
-          "A blob has up to 32 GiB. It is stored in chunks under KEY/.sr-blob/, so permissions, "
-          "the audit log, backups, and erasure apply to it."),
+          "A blob has up to 32 GiB. To all other commands it is one record, whose value shows its "
+          "size and digest. Delete it with `strongroom del`."),
     COMMAND("blob put", "KEY", put_blob, "upload a blob",
-            "Uploads standard input. KEY changes only when the upload is complete. Of concurrent "
-            "uploads to one key, only the first to complete succeeds.",
+            "Uploads standard input. KEY changes only when the upload is complete.",
             OPTIONS(OPTION("--file FILE", "read FILE instead"),
                     OPTION("--ttl DURATION",
-                           "if this command is killed, remove its chunks after this (default 60s)",
-                           .is_duration = true, .min = 1, .max = COMMAND_SECONDS_MAX)),
+                           "the upload expires after this long without a new MiB (default 10m)",
+                           .is_duration = true, .min = 1, .max = SR_UPLOAD_TTL_MAX)),
             fence_options, REMOTE_OPTIONS),
     COMMAND("blob get", "KEY", get_blob, "download a blob, or a part of it",
-            "Writes the blob to standard output, and verifies each chunk first. Exits with 3 if "
+            "Writes the blob to standard output. Exits with 3 if "
             "it does not exist.",
             OPTIONS(OPTION("--file FILE", "create FILE with mode 0600; it is named FILE.partial "
                                           "until it is complete"),
@@ -171,7 +214,11 @@ const struct command blob_commands[] = {
                     OPTION("--at TIME", "read as of this time, such as 2026-11-23T14:00:00+01:00"),
                     OPTION("--stale", "read from one node, even without a quorum")),
             REMOTE_OPTIONS),
-    COMMAND("blob del", "KEY", delete_blob, "delete a blob",
-            "Deletes the blob and its chunks, and aborts uploads to KEY.", fence_options,
-            request_id_options, REMOTE_OPTIONS),
+    COMMAND("blob copy", "SOURCE KEY", copy_blob, "copy a blob",
+            "Puts the blob of SOURCE at KEY, without transferring it. KEY may belong to another "
+            "subject.",
+            fence_options, request_id_options, REMOTE_OPTIONS),
+    COMMAND("blob move", "SOURCE KEY", move_blob, "move a blob",
+            "Copies the blob and deletes SOURCE, atomically.", fence_options, request_id_options,
+            REMOTE_OPTIONS),
     {0}};

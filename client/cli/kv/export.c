@@ -6,6 +6,7 @@
 
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/backup/source.h"
+#include "client/cli/kv/blob.h"
 #include "client/cli/kv/export_subject.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/outfile.h"
@@ -19,12 +20,42 @@ struct range_export {
     struct sr_buf last_key; /* that was written */
 };
 
-/* Writes the records of the last result. */
-static void write_batch(struct range_export *export)
+/* False: the last result is a failure that ends the export. */
+static bool write_blob(struct range_export *export, const struct strongroom_record *record)
 {
-    const struct strongroom_result *batch = export->ctx->result;
+    struct command_context *ctx = export->ctx;
+    const struct strongroom_options then = {.flags = ctx->options.flags & STRONGROOM_STALE,
+                                            .revision = record->mod_revision};
+    struct strongroom_blob *blob = NULL;
+    bool is_ok = strongroom_blob_open(ctx->client, record->key, &blob, &then,
+                                      command_result(ctx)) == STRONGROOM_OK;
+    if (is_ok) {
+        json_t *line = json_pack("{ss}", "type", "blob");
+        json_object_update_new(line, records_json(record, false));
+        json_object_update_new(line, records_blob_json(ctx->result->blob));
+        output_object_to(export->out, line);
+        is_ok = blob_export_data(ctx, blob, record, export->out);
+    }
+    strongroom_blob_close(blob);
+    if (!is_ok && records_is_unreadable(ctx->result)) {
+        records_warn_unreadable(record, ctx->result);
+        export->unreadable++;
+        return true;
+    }
+    return is_ok;
+}
+
+/* Writes the records of the last result. False: the export failed. */
+static bool write_batch(struct range_export *export)
+{
+    const struct strongroom_result *batch = SR_TAKE(export->ctx->result);
     for (size_t i = 0; i < batch->record_count; i++) {
-        output_object_to(export->out, records_json(&batch->records[i], true));
+        if (!strongroom_value_is_blob(batch->records[i].value)) {
+            output_object_to(export->out, records_json(&batch->records[i], true));
+        } else if (!write_blob(export, &batch->records[i])) {
+            strongroom_result_free(batch);
+            return false;
+        }
         sr_buf_clear(&export->last_key);
         sr_buf_append(&export->last_key, batch->records[i].key.data, batch->records[i].key.size);
         export->written++;
@@ -32,6 +63,8 @@ static void write_batch(struct range_export *export)
     if (export->out != stdout || !output_is_terminal()) {
         progress_add(&export->progress, (int64_t)batch->record_count);
     }
+    *command_result(export->ctx) = batch;
+    return true;
 }
 
 /* Reads and writes the value of each of @keys that is not written yet. False: the export failed. */
@@ -47,7 +80,9 @@ static bool write_each(struct range_export *export, const struct strongroom_resu
             continue;
         }
         if (strongroom_get(ctx->client, key, &one, command_result(ctx)) == STRONGROOM_OK) {
-            write_batch(export);
+            if (!write_batch(export)) {
+                return false;
+            }
         } else if (records_is_unreadable(ctx->result)) {
             records_warn_unreadable(&keys->records[i], ctx->result);
             export->unreadable++;
@@ -75,7 +110,7 @@ static void write_range(struct range_export *export, uint32_t flags)
     while (is_ok && !ferror(export->out) &&
            strongroom_next(ctx->stream, NULL, command_result(ctx)) == STRONGROOM_OK) {
         if ((flags & STRONGROOM_KEYS_ONLY) == 0) {
-            write_batch(export);
+            is_ok = write_batch(export);
         } else {
             const struct strongroom_result *keys = ctx->result;
             ctx->result = NULL;

@@ -7,12 +7,10 @@
 #include "client/cli/kv/export_subject.h"
 
 #include "client/cli/audit/coverage.h"
+#include "client/cli/kv/blob.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/outfile.h"
-#include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
-
-#define BLOB_MAGIC "SRBLOB1\n"
 
 struct subject_export {
     struct command_context *ctx;
@@ -58,27 +56,6 @@ static struct strongroom_options as_of(const struct subject_export *export,
                                                        : export->compacted};
 }
 
-static int write_blob_data(struct subject_export *export, struct strongroom_blob *blob,
-                           const struct strongroom_record *record)
-{
-    struct command_context *ctx = export->ctx;
-    for (json_int_t offset = 0; !ferror(export->out);
-         offset += (json_int_t)ctx->result->data.size) {
-        if (strongroom_blob_read(blob, offset, SIZE_MAX, NULL, command_result(ctx)) !=
-            STRONGROOM_OK) {
-            return skip_unreadable(export, record);
-        }
-        if (ctx->result->data.size == 0) {
-            break;
-        }
-        json_t *fields = text_to_json(json_object(), "key", record->key);
-        json_object_set_new(fields, "mod_revision", json_integer(record->mod_revision));
-        json_object_set_new(fields, "offset", json_integer(offset));
-        write_line(export, "blob_data", text_to_json(fields, "data", ctx->result->data));
-    }
-    return EXIT_DONE;
-}
-
 static int write_version(struct subject_export *export, const struct strongroom_change *change)
 {
     struct command_context *ctx = export->ctx;
@@ -86,9 +63,8 @@ static int write_version(struct subject_export *export, const struct strongroom_
     struct sr_bytes key = {(const uint8_t *)record->key.data, record->key.size};
     struct strongroom_blob *blob = NULL;
     enum strongroom_code opened = STRONGROOM_INVALID; /* it is not a blob */
-    if (record->value.size > strlen(BLOB_MAGIC) &&
-        memcmp(record->value.data, BLOB_MAGIC, strlen(BLOB_MAGIC)) == 0) {
-        const struct strongroom_options then = as_of(export, record);
+    if (strongroom_value_is_blob(record->value)) {
+        const struct strongroom_options then = {.revision = record->mod_revision};
         opened = strongroom_blob_open(ctx->client, record->key, &blob, &then, command_result(ctx));
     }
     int code = EXIT_DONE;
@@ -104,7 +80,9 @@ static int write_version(struct subject_export *export, const struct strongroom_
         }
         write_line(export, opened == STRONGROOM_OK ? "blob" : "record", fields);
         export->versions++;
-        code = opened == STRONGROOM_OK ? write_blob_data(export, blob, record) : EXIT_DONE;
+        if (opened == STRONGROOM_OK && !blob_export_data(ctx, blob, record, export->out)) {
+            code = skip_unreadable(export, record);
+        }
     }
     strongroom_blob_close(blob);
     return code;
@@ -153,12 +131,10 @@ static int write_history(struct subject_export *export)
         ctx->result = NULL;
         for (size_t i = 0; code == EXIT_DONE && i < page->change_count; i++) {
             const struct strongroom_change *change = &page->changes[i];
-            if (!strongroom_key_is_reserved(change->record.key)) {
-                code = has_values || change->is_delete ? write_version(export, change)
-                                                       : read_and_write_version(export, *change);
-                sr_buf_clear(&export->last_key);
-                sr_buf_append(&export->last_key, change->record.key.data, change->record.key.size);
-            }
+            code = has_values || change->is_delete ? write_version(export, change)
+                                                   : read_and_write_version(export, *change);
+            sr_buf_clear(&export->last_key);
+            sr_buf_append(&export->last_key, change->record.key.data, change->record.key.size);
         }
     } while (code == EXIT_DONE && page->more && !ferror(export->out));
     strongroom_result_free(page);
@@ -167,8 +143,7 @@ static int write_history(struct subject_export *export)
 
 /* ---- Accesses ---- */
 
-/* Reduces @item, the JSON form of @key, to what concerns the subject. False: nothing does. A chunk
- * appears as its blob. */
+/* Reduces @item, the JSON form of @key, to what concerns the subject. False: nothing does.  */
 static bool narrow_key(const struct subject_export *export, struct sr_bytes encoded,
                        const struct sr_audit_key *key, json_t *item)
 {
@@ -184,9 +159,6 @@ static bool narrow_key(const struct subject_export *export, struct sr_bytes enco
     struct strongroom_bytes name = {(const char *)key->begin.data, key->begin.size};
     if (name.size < subject.size || memcmp(name.data, subject.data, subject.size) != 0) {
         name = strongroom_text(export->subject);
-    } else if (sr_key_is_blob_chunk(key->begin) || sr_key_is_upload_marker(key->begin)) {
-        const char *infix = memmem(name.data, name.size, SR_BLOB_INFIX, strlen(SR_BLOB_INFIX));
-        name.size = (size_t)(infix - name.data);
     }
     json_object_del(item, "key");
     json_object_del(item, "key_base64");

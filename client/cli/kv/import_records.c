@@ -26,14 +26,71 @@ struct pass {
     int64_t leased; /* skipped records */
     struct sr_buf key;
     struct sr_buf value;
+    /* The last blob. Its lines of data follow it, in order. */
+    json_int_t blob_size;
+    json_int_t blob_offset;
+    bool uploads_blob;
 };
+
+static bool has_type(const json_t *object, const char *type)
+{
+    const char *text = json_string_value(json_object_get(object, "type"));
+    return text != NULL && strcmp(text, type) == 0;
+}
+
+static void add_blob_data(struct pass *pass, struct strongroom_bytes data)
+{
+    pass->blob_offset += (json_int_t)data.size;
+    if (pass->uploads_blob) {
+        loader_write_blob(pass->loader, data);
+    }
+    if (pass->uploads_blob && pass->blob_offset == pass->blob_size) {
+        loader_end_blob(pass->loader);
+    }
+}
+
+static int process_blob_data(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    SR_TRY(text_from_json(object, "key", &pass->value, err));
+    if (!has_type(object, "blob_data") ||
+        !sr_bytes_equal(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value)) ||
+        json_integer_value(json_object_get(object, "offset")) != pass->blob_offset) {
+        return sr_err_set(err, SR_INVALID, "the preceding blob is incomplete");
+    }
+    SR_TRY(text_from_json(object, "data", &pass->value, err));
+    if ((json_int_t)pass->value.size > pass->blob_size - pass->blob_offset) {
+        return sr_err_set(err, SR_INVALID, "the blob has more data than its size");
+    }
+    add_blob_data(pass, text_of(&pass->value));
+    return SR_OK;
+}
+
+/* Reads the size of a blob, or the value of another record. */
+static int parse_content(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    if (has_type(object, "blob")) {
+        const json_t *size = json_object_get(object, "size");
+        sr_buf_clear(&pass->value);
+        pass->blob_size = json_is_integer(size) ? json_integer_value(size) : -1;
+        pass->blob_offset = 0;
+        pass->uploads_blob = false;
+        return pass->blob_size >= 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the blob has no size");
+    }
+    SR_TRY(text_from_json(object, "value", &pass->value, err));
+    return strongroom_value_is_blob(text_of(&pass->value))
+               ? sr_err_set(
+                     err, SR_INVALID,
+                     "the value is only a blob's descriptor; `strongroom export` includes its data")
+               : SR_OK;
+}
 
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
-    if (text_from_json(object, "key", &pass->key, err) != SR_OK ||
-        text_from_json(object, "value", &pass->value, err) != SR_OK) {
-        return err->status;
+    if (pass->blob_offset < pass->blob_size) {
+        return process_blob_data(pass, object, err);
     }
+    SR_TRY(text_from_json(object, "key", &pass->key, err));
+    SR_TRY(parse_content(pass, object, err));
     if (pass->key.size == 0 || pass->key.size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
     }
@@ -45,6 +102,10 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         pass->leased++;
     } else if (pass->loader == NULL) {
         progress_add(&pass->checked, 1);
+    } else if (has_type(object, "blob")) {
+        pass->uploads_blob = true;
+        loader_begin_blob(pass->loader, text_of(&pass->key));
+        add_blob_data(pass, strongroom_text("")); /* ends an empty one */
     } else {
         loader_put(pass->loader, text_of(&pass->key), text_of(&pass->value));
     }
@@ -126,7 +187,10 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     progress_clear();
     sr_buf_wipe(&pass->key);
     sr_buf_wipe(&pass->value);
-    return status;
+    SR_TRY(status);
+    return pass->blob_offset == pass->blob_size
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "the last blob is incomplete");
 }
 
 static int import_from(struct command_context *ctx, int fd, const char *name)

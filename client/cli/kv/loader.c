@@ -111,8 +111,36 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
     strongroom_txn_put(loader->txn, key, value, NULL);
 }
 
+void loader_begin_blob(struct loader *loader, struct strongroom_bytes key)
+{
+    drain_ring(loader);
+    if (loader->exit_code == EXIT_DONE) {
+        (void)strongroom_blob_create(loader->ctx->client, key, 0, &loader->blob, NULL,
+                                     command_result(loader->ctx));
+        handle_result(loader, loader->ctx->result, 0);
+    }
+}
+
+void loader_write_blob(struct loader *loader, struct strongroom_bytes data)
+{
+    if (loader->exit_code == EXIT_DONE) {
+        (void)strongroom_blob_write(loader->blob, data, NULL, command_result(loader->ctx));
+        handle_result(loader, loader->ctx->result, 0);
+    }
+}
+
+void loader_end_blob(struct loader *loader)
+{
+    if (loader->exit_code == EXIT_DONE) {
+        (void)strongroom_blob_commit(loader->blob, NULL, command_result(loader->ctx));
+        handle_result(loader, loader->ctx->result, 1);
+    }
+    strongroom_blob_close(SR_TAKE(loader->blob));
+}
+
 int loader_close(struct loader *loader)
 {
+    strongroom_blob_close(loader->blob);
     drain_ring(loader);
     progress_clear();
     strongroom_txn_free(loader->txn);

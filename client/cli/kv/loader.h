@@ -24,6 +24,7 @@ struct loader {
     struct loader_batch batches[LOADER_BATCHES];
     size_t filling; /* the batch that is being built */
     struct strongroom_txn *txn;
+    struct strongroom_blob *blob;
     size_t txn_bytes;
     size_t in_flight;
 };
@@ -32,6 +33,10 @@ struct loader {
 void loader_open(struct loader *loader, struct command_context *ctx, int64_t total);
 /* Adds a copy of a record. Blocks while all batches are in flight. */
 void loader_put(struct loader *loader, struct strongroom_bytes key, struct strongroom_bytes value);
+/* Uploads a blob, after all earlier records. It is published by loader_end_blob. */
+void loader_begin_blob(struct loader *loader, struct strongroom_bytes key);
+void loader_write_blob(struct loader *loader, struct strongroom_bytes data);
+void loader_end_blob(struct loader *loader);
 /* Sends the current batch even if it is not full. */
 void loader_flush(struct loader *loader);
 /* Flushes, waits for all responses, and frees the loader. Returns the exit code. */

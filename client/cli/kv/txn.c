@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "client/cli/core/command.h"
+#include "client/cli/kv/blob.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/input.h"
 #include "proto/limits.h"
@@ -19,16 +20,32 @@
  * for each operation of two branches. */
 #define WORDS_MAX ((size_t)12 * SR_TXN_OPS_CEILING)
 
-enum keyword { IF, THEN, ELSE, PUT, GET, RANGE, DEL, DEL_PREFIX, KEYWORD_COUNT };
-static const char *const keywords[] = {"if",  "then",  "else", "put",
-                                       "get", "range", "del",  "del-prefix"};
-static const size_t argument_counts[] = {4, 0, 0, 2, 1, 1, 1, 1};
+enum keyword {
+    IF,
+    THEN,
+    ELSE,
+    PUT,
+    PUT_BLOB,
+    COPY_BLOB,
+    MOVE_BLOB,
+    GET,
+    RANGE,
+    DEL,
+    DEL_PREFIX,
+    KEYWORD_COUNT
+};
+static const char *const keywords[] = {"if",       "then",      "else",      "put",
+                                       "put-blob", "copy-blob", "move-blob", "get",
+                                       "range",    "del",       "del-prefix"};
+static const size_t argument_counts[] = {4, 0, 0, 2, 2, 2, 2, 1, 1, 1, 1};
 
 struct script {
     json_t *words;       /* strings of any bytes */
     size_t at;           /* the index of the current keyword */
     enum keyword branch; /* IF, THEN or ELSE */
     int64_t lease;
+    struct command_context *ctx;
+    int exit_code; /* of the last upload */
     struct strongroom_txn *txn;
     struct sr_buf operations[2]; /* of THEN, and of ELSE: one byte for each keyword */
 };
@@ -140,6 +157,13 @@ static const char *add_operation(struct script *script, enum keyword keyword)
     if (keyword == PUT) {
         options.lease = script->lease;
         strongroom_txn_put(script->txn, key, word_at(script, 2), &options);
+    } else if (keyword == PUT_BLOB) {
+        script->exit_code =
+            blob_upload_file(script->ctx, key, word_at(script, 2).data, script->txn);
+    } else if (keyword == COPY_BLOB || keyword == MOVE_BLOB) {
+        options.lease = script->lease;
+        (keyword == COPY_BLOB ? strongroom_txn_copy_blob : strongroom_txn_move_blob)(
+            script->txn, key, word_at(script, 2), &options);
     } else if (keyword == GET || keyword == RANGE) {
         strongroom_txn_get(script->txn, key, &options);
     } else {
@@ -171,11 +195,10 @@ static const char *add_clause(struct script *script, enum keyword keyword)
 
 static int build_txn(struct script *script, struct sr_err *err)
 {
-    while (script->at < json_array_size(script->words)) {
+    while (script->exit_code == EXIT_DONE && script->at < json_array_size(script->words)) {
         int keyword = index_of(word_at(script, 0), keywords, KEYWORD_COUNT);
         if (keyword < 0) {
-            return sr_err_set(err, SR_INVALID,
-                              "word %zu is not if, then, else, put, get, range, del or del-prefix",
+            return sr_err_set(err, SR_INVALID, "word %zu is not if, then, else, or an operation",
                               script->at + 1);
         }
         const char *error = add_clause(script, keyword);
@@ -202,6 +225,9 @@ static json_t *response_json(enum keyword keyword, const struct strongroom_respo
 
 static int commit_txn(struct command_context *ctx, const struct script *script)
 {
+    if (script->exit_code != EXIT_DONE) {
+        return script->exit_code;
+    }
     struct strongroom *client = command_client(ctx);
     ctx->options.lease = 0;
     if (strongroom_commit(client, script->txn, &ctx->options, command_result(ctx)) !=
@@ -232,8 +258,10 @@ static int commit_txn(struct command_context *ctx, const struct script *script)
 
 static int run_txn(struct command_context *ctx)
 {
-    struct script script = {
-        .words = json_array(), .lease = ctx->options.lease, .txn = strongroom_txn_new()};
+    struct script script = {.ctx = ctx,
+                            .words = json_array(),
+                            .lease = ctx->options.lease,
+                            .txn = strongroom_txn_new()};
     struct sr_err err = {0};
     int code = read_words(ctx, script.words, &err) == SR_OK && build_txn(&script, &err) == SR_OK
                    ? commit_txn(ctx, &script)
@@ -256,6 +284,9 @@ const struct command txn_commands[] = {
             "create_revision, mod_revision, or lease. RELATION is =, !=, <, or >. A record that "
             "does not exist has version 0. The operations are:\n"
             "put KEY VALUE\twrite a record\n"
+            "put-blob KEY FILE\tupload FILE first, and publish it as a blob\n"
+            "copy-blob SOURCE KEY\tcopy a blob\n"
+            "move-blob SOURCE KEY\tmove a blob\n"
             "get KEY\tread a record\n"
             "del KEY\tdelete a record\n"
             "range PREFIX\tread all records with this prefix\n"

@@ -8,6 +8,7 @@
 #include "base/rfc3339.h"
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/core/command.h"
+#include "client/cli/kv/blob.h"
 #include "client/cli/util/outfile.h"
 #include "client/cli/util/progress.h"
 #include "node/datadir/destination.h"
@@ -18,6 +19,7 @@
 #include "proto/watch.pb-c.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/view.h"
+#include "storage/state/blob/read.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/watch/events.h"
 
@@ -68,6 +70,22 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
     sr_message_free(response);
 }
 
+/* Prints the data of @event, if it puts a blob. */
+static int print_blob(struct lost *lost, const struct sr_watch_event *event)
+{
+    const struct strongroom_record record = {.key = bytes_of(sr_binary_from(event->key)),
+                                             .mod_revision = event->revision};
+    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf data = {0};
+    int status = sr_blob_find(lost->view, event->key, &(int64_t){event->revision}, &blob,
+                              &(enum sr_api_error){0}, &lost->err);
+    for (uint32_t i = 0; status == SR_OK && i < sr_blob_chunk_count(&blob); i++) {
+        SR_TRY(sr_blob_read_chunk(lost->view, &blob, event->revision, i, &data, &lost->err));
+        blob_export_line(lost->out, &record, (int64_t)(i * SR_BLOB_CHUNK_BYTES), text_of(&data));
+    }
+    return status == SR_INVALID ? SR_OK : status;
+}
+
 static int print_writes(struct lost *lost)
 {
     SR_AUTO_PTR(sr_event_iter_close)
@@ -86,6 +104,7 @@ static int print_writes(struct lost *lost)
         SR_TRY(sr_event_iter_pack(iter, &packed, true, &lost->err));
         if (packed.size > 0) { /* an invalid value is skipped */
             print_event(lost, &event, &packed);
+            SR_TRY(print_blob(lost, &event));
         }
     }
     return SR_OK;

@@ -39,7 +39,7 @@ struct reply upload_finish(struct upload *upload)
         return reply_failure(upload->result);
     }
     return reply_json(MHD_HTTP_CREATED,
-                      json_pack("{sI}", "size", (json_int_t)upload->result->blob->size));
+                      json_pack("{sI}", "revision", (json_int_t)upload->result->revision));
 }
 
 void upload_close(struct upload *upload)

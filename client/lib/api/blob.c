@@ -1,31 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the lifetime of an open blob, and the deletion of a stored one.
+ * Implements the lifetime of an open blob, and reads. The rest of the last chunk is kept, so that
+ * small reads cost no request.
  */
 #include "client/lib/api/blob.h"
 
-#include "client/lib/api/lease.h"
-
 #define ARENA_BYTES_MAX ((size_t)1 << 20)
-
-static bool check_key(struct call *call, struct strongroom_bytes key)
-{
-    if (key.size > STRONGROOM_KEY_MAX || !key_is_ordinary(key)) {
-        call_fail(call, STRONGROOM_INVALID, "the blob's key is empty, too long, or reserved");
-    }
-    return call_is_ok(call);
-}
 
 void blob_unref(struct strongroom_blob *blob)
 {
     if (--blob->references > 0) {
         return;
     }
-    if (blob->lease != 0) { /* the cluster deletes the chunks, unless they are committed */
-        lease_abandon(blob->client, blob->caller, blob->lease);
-    }
     blob->client->references--;
-    sr_buf_close(&blob->manifest);
+    explicit_bzero(blob->upload, sizeof(blob->upload));
     sr_buf_close(&blob->chunk);
     sr_arena_close(&blob->arena);
     sr_free(blob);
@@ -61,7 +49,7 @@ bool blob_attach(struct call *call, struct strongroom_blob *blob, enum blob_stat
 
 struct strongroom_blob *blob_new(struct call *call, struct strongroom_bytes key)
 {
-    if (call == NULL || !check_key(call, key)) {
+    if (call == NULL) {
         return NULL;
     }
     struct strongroom_blob *blob = sr_try_zalloc(sizeof(*blob));
@@ -74,9 +62,8 @@ struct strongroom_blob *blob_new(struct call *call, struct strongroom_bytes key)
     blob->generation = call->generation;
     blob->references = 1;
     sr_arena_init(&blob->arena, ARENA_BYTES_MAX);
-    blob->keys.manifest = key_join(&blob->arena, key, strongroom_text(""));
     blob->caller = call_copy_caller(call, &blob->arena, call->caller);
-    if (blob->keys.manifest.data == NULL || !call_is_ok(call)) {
+    if (!binary_copy(&blob->arena, key, &blob->key) || !call_is_ok(call)) {
         blob_unref(blob);
         call_fail_no_memory(call);
         return NULL;
@@ -85,80 +72,102 @@ struct strongroom_blob *blob_new(struct call *call, struct strongroom_bytes key)
     return blob;
 }
 
-bool blob_hash_unlocked(struct call *call, struct strongroom_bytes data,
-                        uint8_t ret[BLOB_HASH_BYTES])
+bool strongroom_value_is_blob(struct strongroom_bytes value)
 {
-    client_unlock(call->client);
-    bool is_made = blob_hash(data, ret);
-    client_lock(call->client);
-    if (!is_made) {
-        call_fail_no_memory(call);
-    }
-    return is_made;
+    return sr_value_is_descriptor((struct sr_bytes){(const uint8_t *)value.data, value.size});
 }
 
-void blob_describe(struct call *call, int64_t mod_revision)
+/* ---- Reading ---- */
+
+static void send_read(struct call *call, int64_t limit, call_step *then)
+{
+    static const struct method method = {"/strongroom.v1.Blob/Read",
+                                         &strongroom__v1__blob_read_response__descriptor};
+    const struct strongroom_blob *blob = call->task;
+    Strongroom__V1__BlobReadRequest request = STRONGROOM__V1__BLOB_READ_REQUEST__INIT;
+    request.key = blob->key;
+    request.revision = blob->revision;
+    request.offset = blob->chunk_offset;
+    request.limit = limit;
+    request.serializable = (call->flags & STRONGROOM_STALE) != 0;
+    call_send(call, &method, kv_read_traits(call->flags), &request.base, then);
+}
+
+static void on_opened(struct call *call)
 {
     struct strongroom_blob *blob = call->task;
-    struct strongroom_bytes hashes = {(const char *)blob->manifest.data + BLOB_HEADER_BYTES,
-                                      blob->manifest.size - BLOB_HEADER_BYTES};
-    struct strongroom_blob_info *info = call_alloc(call, &call->scratch, sizeof(*info));
-    if (info != NULL && blob_hash_unlocked(call, hashes, info->digest)) {
-        info->size = (int64_t)blob->header.size;
-        info->mod_revision = mod_revision;
+    const Strongroom__V1__BlobReadResponse *response = call->response;
+    struct strongroom_blob_info *info =
+        call_is_ok(call) ? call_alloc(call, &call->scratch, sizeof(*info)) : NULL;
+    if (info != NULL && response->digest.len != sizeof(info->digest)) {
+        call_fail(call, STRONGROOM_PROTOCOL, "the response has no digest");
+    } else if (info != NULL) {
+        memcpy(info->digest, response->digest.data, sizeof(info->digest));
+        blob->size = info->size = response->size;
+        blob->revision = info->mod_revision = response->mod_revision;
+        blob->state = BLOB_READING;
         call->result.blob = info;
+        call->result.revision = kv_revision(call, response->header);
     }
 }
 
-void strongroom_blob_close(struct strongroom_blob *blob)
-{
-    if (blob == NULL) {
-        return;
-    }
-    struct strongroom *client = blob->client;
-    client_lock(client);
-    client_read_clock(client);
-    blob->is_closed = true;
-    if (blob->call != NULL && blob->call->state == CALL_PARKED) {
-        call_finish(blob->call);
-    }
-    if (blob->lease != 0) { /* now, because strongroom_close does not wait for chunks in flight */
-        lease_abandon(client, blob->caller, blob->lease);
-        blob->lease = 0;
-    }
-    blob_unref(blob);
-    client_unlock(client);
-}
-
-static void on_deleted(struct call *call)
-{
-    if (kv_read_response(call)) {
-        call->result.count = call->result.response_count > 0 ? call->result.responses[0].count : 0;
-        call->result.response_count = 0;
-    }
-}
-
-static void send_delete(struct call *call, struct strongroom_bytes key)
-{
-    const struct strongroom_options prefix = {.flags = STRONGROOM_PREFIX};
-    struct strongroom_bytes parts = kv_key_below(call, key, &SR_BLOB_INFIX[1]);
-    struct key_range range;
-    if (parts.data != NULL && kv_keys(call, &call->arena, parts, &prefix, &range)) {
-        struct operation all[3];
-        Etcdserverpb__RequestOp *ops[] = {
-            operation_delete(&all[0], (struct key_range){.key = binary_of(key)}, NULL),
-            operation_delete(&all[1], range, NULL)};
-        kv_send(call, operation_if(&all[2], NULL, 0, ops, 2), CALL_WRITE, on_deleted);
-    }
-}
-
-enum strongroom_code strongroom_blob_delete(struct strongroom *client, struct strongroom_bytes key,
-                                            const struct strongroom_options *options,
-                                            const struct strongroom_result **ret)
+enum strongroom_code strongroom_blob_open(struct strongroom *client, struct strongroom_bytes key,
+                                          struct strongroom_blob **ret_blob,
+                                          const struct strongroom_options *options,
+                                          const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
-    if (call != NULL && check_key(call, key)) {
-        send_delete(call, key);
+    struct strongroom_blob *blob = *ret_blob = blob_new(call, key);
+    if (blob != NULL) {
+        blob->revision = options->revision;
+        send_read(call, 0, on_opened);
+    }
+    return call_run(client, call, ret);
+}
+
+static void on_chunk(struct call *call)
+{
+    struct strongroom_blob *blob = call->task;
+    if (!call_is_ok(call)) {
+        return;
+    }
+    struct strongroom_bytes data =
+        bytes_of(((const Strongroom__V1__BlobReadResponse *)call->response)->data);
+    if (data.size > blob->wanted && sr_buf_try_reserve(&blob->chunk, data.size)) {
+        sr_buf_append(&blob->chunk, data.data, data.size);
+    }
+    call->result.data =
+        (struct strongroom_bytes){data.data, data.size < blob->wanted ? data.size : blob->wanted};
+}
+
+static void begin_read(struct call *call, int64_t offset, size_t size)
+{
+    struct strongroom_blob *blob = call->task;
+    uint64_t skipped = (uint64_t)offset - (uint64_t)blob->chunk_offset;
+    if (size == 0 || offset >= blob->size) {
+        call->result.data = strongroom_text("");
+    } else if (skipped < blob->chunk.size) {
+        size_t left = blob->chunk.size - skipped;
+        struct strongroom_bytes part = {(const char *)blob->chunk.data + skipped,
+                                        size < left ? size : left};
+        const char *copy = call_copy(call, &call->arena, part);
+        call->result.data = (struct strongroom_bytes){copy, copy != NULL ? part.size : 0};
+    } else {
+        sr_buf_clear(&blob->chunk);
+        blob->chunk_offset = offset;
+        blob->wanted = size;
+        send_read(call, SR_BLOB_CHUNK_BYTES, on_chunk);
+    }
+}
+
+enum strongroom_code strongroom_blob_read(struct strongroom_blob *blob, int64_t offset, size_t size,
+                                          const struct strongroom_options *options,
+                                          const struct strongroom_result **ret)
+{
+    struct strongroom *client = blob != NULL ? blob->client : NULL;
+    struct call *call = call_begin(client, &options);
+    if (blob != NULL && blob_attach(call, blob, BLOB_READING)) {
+        begin_read(call, offset, size);
     }
     return call_run(client, call, ret);
 }

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Defines an open blob, which is either a reader (blob_read.c) or an upload (blob_upload.c).
+ * Defines an open blob, which is either a reader (blob.c) or an upload (blob_upload.c).
  */
 #ifndef SR_CLIENT_LIB_API_BLOB_H
 #define SR_CLIENT_LIB_API_BLOB_H
 
-#include "client/lib/api/formats.h"
 #include "client/lib/api/kv.h"
+#include "proto/blob.h"
+#include "proto/blob.pb-c.h"
 
 enum blob_state {
-    BLOB_UNUSABLE, /* it is being opened, or that failed; or it is committed or closed */
+    BLOB_UNUSABLE, /* it is being opened, or that failed */
     BLOB_READING,
     BLOB_WRITING,
-    BLOB_COMMIT_UNKNOWN,
+    BLOB_FINISHED, /* all chunks are stored */
 };
 
 struct strongroom_blob {
@@ -25,44 +26,31 @@ struct strongroom_blob {
 
     struct sr_arena arena;
     const struct strongroom_caller *caller; /* of the call that opened it, in `arena`; or NULL */
-    struct blob_header header;
-    struct blob_keys keys;
-    struct sr_buf manifest; /* of an upload: without its header until the commit */
-    struct sr_buf chunk;    /* the last one that was read, or the one that is being filled */
+    ProtobufCBinaryData key;                /* in `arena` */
+    int64_t size;                           /* of an upload: so far */
+    struct sr_buf chunk; /* the last one that was read, or the one that is being filled */
 
     /* A reader. */
-    int64_t revision; /* at which chunks are read; 0 once that is compacted */
-    uint32_t chunk_number;
-    uint64_t offset; /* of the current read */
-    size_t size;
+    int64_t revision;
+    int64_t chunk_offset;
+    size_t wanted; /* by the current read */
 
     /* An upload. */
-    int64_t lease;
+    uint8_t upload[UPLOAD_BYTES];
+    int64_t ttl;
+    bool commits;                   /* the current call publishes it too */
     struct strongroom_bytes unsent; /* of the current write */
     uint32_t timeout_ms;            /* of the current call, and so of the chunks that it starts */
     unsigned chunks_in_flight;
-    uint64_t cluster_id;          /* that has acknowledged the chunks */
-    int64_t last_revision;        /* the highest of a chunk; 0: none is acknowledged */
-    uint32_t last_number;         /* of that chunk */
     enum strongroom_code failure; /* the first one */
     char message[CALL_MESSAGE_BYTES];
 };
 
-/* Creates a blob for @call, with a copy of @key in keys.manifest. NULL: the call has failed. */
+/* Creates a blob for @call, with a copy of @key. NULL: the call has failed. */
 struct strongroom_blob *blob_new(struct call *call, struct strongroom_bytes key);
 /* Makes @call (may be NULL) the one that uses @blob, which must be in @state. False: there is no
  * call, or it has failed. */
 bool blob_attach(struct call *call, struct strongroom_blob *blob, enum blob_state state);
 void blob_unref(struct strongroom_blob *blob);
-/* Sets result.blob from the manifest. */
-void blob_describe(struct call *call, int64_t mod_revision);
-/* Hashes @data without the mutex. False: the call has failed. */
-bool blob_hash_unlocked(struct call *call, struct strongroom_bytes data,
-                        uint8_t ret[BLOB_HASH_BYTES]);
-
-static inline struct strongroom_bytes bytes_in(const struct sr_buf *buf)
-{
-    return (struct strongroom_bytes){(const char *)buf->data, buf->size};
-}
 
 #endif

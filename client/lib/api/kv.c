@@ -117,6 +117,10 @@ static bool is_response_to(const ProtobufCMessage *message, const struct method 
 static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, const void *message,
                                                             struct strongroom_response *ret)
 {
+    const Etcdserverpb__TxnResponse *move = message;
+    if (is_response_to(message, &method_txn) && move->n_responses > 0) {
+        message = move->responses[0]->response_put;
+    }
     const Etcdserverpb__RangeResponse *get = message;
     const Etcdserverpb__PutResponse *put = message;
     const Etcdserverpb__DeleteRangeResponse *delete = message;

@@ -97,6 +97,20 @@ Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBin
     return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT);
 }
 
+Etcdserverpb__RequestOp *operation_put_blob(struct operation *operation, ProtobufCBinaryData key,
+                                            uint8_t *upload,
+                                            const struct strongroom_options *options)
+{
+    operation_put(operation, key, binary_of(strongroom_text("")), options);
+    operation->put.blob = &operation->blob;
+    etcdserverpb__blob_source__init(&operation->blob);
+    if (upload != NULL) {
+        operation->blob.upload = (ProtobufCBinaryData){SR_BLOB_UPLOAD_BYTES, upload};
+        operation->blob.size = (int64_t)sr_get_u64(upload + SR_BLOB_UPLOAD_BYTES);
+    }
+    return &operation->op;
+}
+
 Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
                                           const struct strongroom_options *options)
 {

@@ -8,17 +8,24 @@
 
 #include "base/alloc.h"
 #include "client/lib/strongroom.h"
+#include "proto/blob.h"
 #include "proto/rpc.pb-c.h"
 
 struct operation {
     Etcdserverpb__RequestOp op;
     union {
         Etcdserverpb__RangeRequest get;
-        Etcdserverpb__PutRequest put;
+        struct {
+            Etcdserverpb__PutRequest put;
+            Etcdserverpb__BlobSource blob;
+        };
         Etcdserverpb__DeleteRangeRequest delete;
         Etcdserverpb__TxnRequest txn;
     };
 };
+
+/* What strongroom_blob_finish returns: the secret, and the size as a u64. */
+#define UPLOAD_BYTES (SR_BLOB_UPLOAD_BYTES + 8)
 
 /* A key or, with `end`, a range in etcd's representation. */
 struct key_range {
@@ -53,6 +60,10 @@ Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_r
 Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBinaryData key,
                                        ProtobufCBinaryData value,
                                        const struct strongroom_options *options);
+/* Publishes @upload, which has UPLOAD_BYTES. If that is NULL, the caller sets blob.copy. */
+Etcdserverpb__RequestOp *operation_put_blob(struct operation *operation, ProtobufCBinaryData key,
+                                            uint8_t *upload,
+                                            const struct strongroom_options *options);
 Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
                                           const struct strongroom_options *options);
 /* Rejects options that appear to narrow a delete but would not. Returns a message, or NULL. */

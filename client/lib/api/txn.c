@@ -153,6 +153,48 @@ void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes k
     }
 }
 
+void strongroom_txn_publish_blob(struct strongroom_txn *txn, struct strongroom_bytes key,
+                                 struct strongroom_bytes upload,
+                                 const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *put = alloc_element(txn, sizeof(*put) + UPLOAD_BYTES, key, NULL, &range);
+    if (put != NULL && check_txn(txn, upload.size == UPLOAD_BYTES ? NULL : "invalid upload")) {
+        add_op(
+            txn,
+            operation_put_blob(put, range.key, memcpy(put + 1, upload.data, upload.size), options),
+            options);
+    }
+}
+
+/* A move is a nested transaction of the copy and a delete. */
+static void add_copy(struct strongroom_txn *txn, struct strongroom_bytes source,
+                     struct strongroom_bytes key, const struct strongroom_options *options,
+                     bool moves)
+{
+    struct key_range from, to;
+    struct operation *parts = alloc_element(txn, 3 * sizeof(*parts), key, NULL, &to);
+    Etcdserverpb__RequestOp **ops = alloc_element(txn, 2 * sizeof(void *), source, NULL, &from);
+    if (parts != NULL && ops != NULL) {
+        ops[0] = operation_put_blob(&parts[0], to.key, NULL, options);
+        parts[0].blob.copy = from.key;
+        ops[1] = operation_delete(&parts[1], from, NULL);
+        add_op(txn, moves ? operation_if(&parts[2], NULL, 0, ops, 2) : ops[0], options);
+    }
+}
+
+void strongroom_txn_copy_blob(struct strongroom_txn *txn, struct strongroom_bytes source,
+                              struct strongroom_bytes key, const struct strongroom_options *options)
+{
+    add_copy(txn, source, key, options, false);
+}
+
+void strongroom_txn_move_blob(struct strongroom_txn *txn, struct strongroom_bytes source,
+                              struct strongroom_bytes key, const struct strongroom_options *options)
+{
+    add_copy(txn, source, key, options, true);
+}
+
 void strongroom_txn_else(struct strongroom_txn *txn)
 {
     if (txn != NULL && check_txn(txn, txn->is_else ? "more than one else" : NULL)) {

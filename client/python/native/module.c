@@ -9,24 +9,11 @@ static PyObject *forks(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(none))
     return PyLong_FromUnsignedLong(native_forks);
 }
 
-static PyObject *is_reserved(PyObject *Py_UNUSED(module), PyObject *key)
-{
-    const char *data;
-    Py_ssize_t size;
-    if (!PyArg_Parse(key, "s#", &data, &size)) {
-        return NULL;
-    }
-    return PyBool_FromLong(
-        strongroom_key_is_reserved((struct strongroom_bytes){data, (size_t)size}));
-}
-
 static struct PyModuleDef definition = {
     .m_base = PyModuleDef_HEAD_INIT,
     .m_name = "strongroom._native",
     .m_size = -1,
-    .m_methods = (PyMethodDef[]){{"is_reserved", is_reserved, METH_O, NULL},
-                                 {"forks", forks, METH_NOARGS, NULL},
-                                 {0}},
+    .m_methods = (PyMethodDef[]){{"forks", forks, METH_NOARGS, NULL}, {0}},
 };
 
 #define OPERATION(name) {#name, OP_##name},

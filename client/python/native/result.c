@@ -112,7 +112,6 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
         return Py_BuildValue("NLNL", LIST_OF(record, result), (long long)result->count,
                              PyBool_FromLong(result->more), revision);
     case OP_DELETE:
-    case OP_BLOB_DELETE:
         return PyLong_FromLongLong(result->count);
     case OP_COMMIT:
         return Py_BuildValue("NLN", PyBool_FromLong(result->succeeded), revision,
@@ -134,10 +133,12 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_JOURNAL_APPEND:
         return PyLong_FromLongLong(result->number);
     case OP_BLOB_OPEN:
-    case OP_BLOB_COMMIT:
         return Py_BuildValue("LLy#", (long long)result->blob->size,
                              (long long)result->blob->mod_revision, result->blob->digest,
                              (Py_ssize_t)sizeof(result->blob->digest));
+    case OP_BLOB_COMMIT:
+        return PyLong_FromLongLong(result->revision);
+    case OP_BLOB_FINISH:
     case OP_BLOB_READ:
         return bytes_of(result->data);
     case OP_ERASE:

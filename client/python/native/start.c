@@ -109,6 +109,11 @@ static bool add_step(struct strongroom_txn *txn, PyObject *step)
     } else if (kind == 'p') {
         options.lease = number;
         strongroom_txn_put(txn, key, value, &options);
+    } else if (kind == 'b' || kind == 'c' || kind == 'm') {
+        options.lease = number;
+        (kind == 'b'   ? strongroom_txn_publish_blob
+         : kind == 'c' ? strongroom_txn_copy_blob
+                       : strongroom_txn_move_blob)(txn, key, value, &options);
     } else if (kind == 'd') {
         strongroom_txn_delete(txn, key, &options);
     } else {
@@ -154,6 +159,8 @@ static int start_on_handle(struct strongroom *client, struct arguments *a,
         return strongroom_blob_write(handle->blob, a->value, options, ret);
     case OP_BLOB_COMMIT:
         return strongroom_blob_commit(handle->blob, options, ret);
+    case OP_BLOB_FINISH:
+        return strongroom_blob_finish(handle->blob, options, ret);
     case OP_BLOB_OPEN:
         return strongroom_blob_open(client, a->key, &handle->blob, options, ret);
     case OP_BLOB_READ: {
@@ -198,8 +205,6 @@ static int start(struct strongroom *client, struct arguments *a,
         return strongroom_counter_add(client, a->key, a->number, options, ret);
     case OP_JOURNAL_APPEND:
         return strongroom_journal_append(client, a->key, a->value, options, ret);
-    case OP_BLOB_DELETE:
-        return strongroom_blob_delete(client, a->key, options, ret);
     case OP_FIND:
         return strongroom_find(client, &a->query, options, ret);
     case OP_ERASE: /* Python terminates the data of str and bytes with a NUL. */

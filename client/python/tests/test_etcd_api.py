@@ -63,7 +63,7 @@ def test_a_condition_is_never_dropped(client):
 @pytest.mark.parametrize("descending", [False, True])
 def test_pages(client, descending):
     keys = sorted([b"p/", b"p/\0", b"p/\xff\xff", *(b"p/%d" % i for i in range(147))], reverse=descending)
-    for part in (keys[:100], keys[100:], ["p", "p0", "p/1/.sr-blob/x"]):
+    for part in (keys[:100], keys[100:], ["p", "p0"]):
         client.transaction([], [txn.put(key, "") for key in part])
     assert [record.key for record in client.list("p/", descending=descending)] == keys
     for limit in (1, 50, 149, 151):

@@ -69,14 +69,17 @@ def test_blobs_are_files(strongroom_client):
         aborted.close()
         raise ZeroDivisionError
     with client.open_blob("blob") as reader:
-        assert isinstance(reader, io.IOBase) and reader.info == writer.info
+        assert isinstance(reader, io.IOBase) and reader.info[:2] == (len(data), writer.revision)
         assert reader.readline() + reader.read() == data and reader.read(1) == b""
         reader.seek((1 << 20) - 5)
         assert reader.read(10) == data[(1 << 20) - 5:(1 << 20) + 5]
-    client.put(next(client.list("blob/", reserved=True, revision=writer.info.mod_revision)).key, "changed")
-    with pytest.raises(errors.Corrupt), client.open_blob("blob") as reader:
-        reader.read()
-    assert client.delete_blob("blob")
+    with pytest.raises(errors.Invalid, match="descriptor"):
+        client.put("copy", client.get("blob").value)
+    with client.create_blob("new") as writer:
+        upload = writer.finish()
+    assert client.get("new") is None
+    client.transaction([], [txn.publish_blob("new", upload), txn.copy_blob("blob", "copy"), txn.move_blob("blob", "moved")])
+    assert [record.key for record in client.list("") if record.is_blob] == [b"copy", b"moved", b"new"]
     with pytest.raises(errors.NotFound), client.open_blob("blob"):
         pass
 

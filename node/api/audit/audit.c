@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
+#include "proto/blob.pb-c.h"
 #include "proto/command.h"
 #include "proto/history.pb-c.h"
 #include "proto/validate.h"
@@ -177,6 +178,7 @@ static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
     sr_buf_clear(keys);
     if (message->descriptor == &etcdserverpb__range_request__descriptor ||
         message->descriptor == &strongroom__v1__history_request__descriptor ||
+        message->descriptor == &strongroom__v1__blob_read_request__descriptor ||
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
          is_evaluated_locally(api, (const Etcdserverpb__TxnRequest *)message))) {
         (void)sr_audit_keys_of(keys, message);

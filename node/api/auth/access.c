@@ -20,6 +20,7 @@
 #include "node/api/auth/auth.h"
 #include "node/cluster/join_token.h"
 #include "proto/attribution.h"
+#include "proto/blob.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/history.pb-c.h"
 #include "storage/state/cluster/cluster.h"
@@ -193,6 +194,8 @@ static bool accesses_keys(const ProtobufCMessage *message)
            message->descriptor == &etcdserverpb__put_request__descriptor ||
            message->descriptor == &etcdserverpb__delete_range_request__descriptor ||
            message->descriptor == &etcdserverpb__txn_request__descriptor ||
+           message->descriptor == &strongroom__v1__blob_read_request__descriptor ||
+           message->descriptor == &strongroom__v1__blob_upload_request__descriptor ||
            message->descriptor == &etcdserverpb__lease_leases_request__descriptor;
 }
 
@@ -215,6 +218,16 @@ static bool permits_keys(struct sr_access *access, const Strongroom__Caller *cal
     }
     if (message->descriptor == &etcdserverpb__put_request__descriptor) {
         return sr_access_permits_put(access, caller, (const Etcdserverpb__PutRequest *)message);
+    }
+    if (message->descriptor == &strongroom__v1__blob_read_request__descriptor) {
+        const Strongroom__V1__BlobReadRequest *read = (const void *)message;
+        return sr_access_permits_range(access, caller,
+                                       &(Etcdserverpb__RangeRequest){.key = read->key});
+    }
+    if (message->descriptor == &strongroom__v1__blob_upload_request__descriptor) {
+        const Strongroom__V1__BlobUploadRequest *upload = (const void *)message;
+        return sr_access_permits_put(access, caller,
+                                     &(Etcdserverpb__PutRequest){.key = upload->key});
     }
     if (message->descriptor == &etcdserverpb__delete_range_request__descriptor) {
         return sr_access_permits_delete(access, caller,

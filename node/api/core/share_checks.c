@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "node/api/core/shares.h"
+#include "proto/command.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/validate.h"
 
@@ -149,8 +150,7 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
     bool hides = erases && command->erasure->erase->grace_period_ms > 0;
     bool grants = operation == STRONGROOM__COMMAND__OPERATION_LEASE &&
                   command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT;
-    bool puts = operation == STRONGROOM__COMMAND__OPERATION_PUT ||
-                (operation == STRONGROOM__COMMAND__OPERATION_TXN && sr_txn_has_put(command->txn));
+    bool puts = sr_command_puts(command);
     /* Administration must work even if no administrator is configured. */
     if (operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
         operation == STRONGROOM__COMMAND__OPERATION_AUDIT ||

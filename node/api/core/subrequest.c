@@ -46,10 +46,16 @@ static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
     }
 }
 
+static void poll_transfer(struct sr_api *api, struct api_stream *stream)
+{
+    tick(api, stream, 0);
+}
+
 void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
                           struct sr_call *call, api_subrequest_step *step)
 {
     static const struct api_stream_kind kind = {.tick = tick, .free = client_gone};
+    static const struct api_stream_kind transfer = {.poll = poll_transfer, .free = client_gone};
     subrequest->api = api;
     subrequest->has_client = true;
     subrequest->actor = sr_strdup(call->actor);
@@ -62,7 +68,7 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     sr_list_init(&subrequest->ready);
     sr_list_init(&subrequest->all);
     sr_list_append(&api->subrequests, &subrequest->all);
-    api_stream_open(api, &subrequest->stream, call, &kind);
+    api_stream_open(api, &subrequest->stream, call, subrequest->is_transfer ? &transfer : &kind);
     wake(subrequest);
     if (subrequest->is_short_lived) {
         sr_list_remove(&subrequest->stream.all);
@@ -113,6 +119,11 @@ void api_subrequest_propagate_error(struct api_subrequest *subrequest)
               subrequest->text);
 }
 
+void api_subrequest_forward_error(struct api_subrequest *subrequest)
+{
+    fail_with(subrequest, subrequest->code, subrequest->text);
+}
+
 /* ---- The subrequest's call ---- */
 
 static struct api_subrequest *subrequest_of(struct sr_call *call)
@@ -159,7 +170,7 @@ static void on_end(struct sr_call *call)
     end_call(call, SR_GRPC_OK, "");
 }
 
-/* Subrequests and their responses are small. */
+/* The requests of reads are small. */
 static bool on_read(struct sr_call *call)
 {
     (void)call;
@@ -168,8 +179,10 @@ static bool on_read(struct sr_call *call)
 
 static bool on_reserve(struct sr_call *call, size_t size)
 {
-    (void)call;
-    return size < RESPONSE_BYTES_MAX;
+    const struct api_subrequest *subrequest = subrequest_of(call);
+    return subrequest->is_transfer
+               ? !subrequest->has_client || sr_call_reserve(subrequest->stream.call, size)
+               : size < RESPONSE_BYTES_MAX;
 }
 
 static void on_resume(struct sr_call *call)
@@ -212,6 +225,11 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
         .token = subrequest->token,
         .started_ns = sr_clock_monotonic_ns(),
         .deadline_ns = UINT64_MAX};
+    if (subrequest->request_id != NULL) {
+        subrequest->call.has_request_id = true;
+        memcpy(subrequest->call.request_id, subrequest->request_id,
+               sizeof(subrequest->call.request_id));
+    }
     api_dispatch(subrequest->api, &subrequest->call, 0);
 }
 

@@ -28,7 +28,10 @@ struct api_subrequest {
     api_subrequest_step *on_client_gone;
     api_subrequest_step *close; /* optional: frees the owner's resources */
     bool run_to_completion;     /* step runs even if the client has disconnected */
-    bool wants_tick;            /* step runs on the next tick */
+    /* It moves much data: responses count as the client's, and wants_tick includes wakeups. */
+    bool is_transfer;
+    const uint8_t *request_id; /* 16 bytes, for the following subrequests; or NULL */
+    bool wants_tick;           /* step runs on the next tick */
     char *actor;
     struct sr_buf client;
     uint64_t revocation_id;
@@ -67,6 +70,8 @@ void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
 void api_subrequest_fail(struct api_subrequest *subrequest, const char *text);
 void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_error error);
 void api_subrequest_propagate_error(struct api_subrequest *subrequest);
+/* The same, with the subrequest's own code. */
+void api_subrequest_forward_error(struct api_subrequest *subrequest);
 /* Frees an object that has no client. Only its steps may call this. */
 void api_subrequest_free(struct api_subrequest *subrequest);
 

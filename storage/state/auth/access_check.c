@@ -21,6 +21,11 @@ bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *c
 {
     struct sr_bytes key = sr_bytes_from(request->key);
     const struct sr_bytes no_range_end = {0};
+    if (request->blob != NULL && request->blob->copy.len > 0 &&
+        !sr_access_permits(access, caller, SR_RIGHT_READ, sr_bytes_from(request->blob->copy),
+                           no_range_end)) {
+        return false;
+    }
     return key.size == 0 || (sr_access_permits(access, caller, SR_RIGHT_WRITE, key, no_range_end) &&
                              (!request->prev_kv ||
                               sr_access_permits(access, caller, SR_RIGHT_READ, key, no_range_end)));
@@ -154,6 +159,9 @@ static bool erases_without_attribution(struct sr_access *access, const Strongroo
 
 static bool is_for_clients(const Strongroom__Command *command)
 {
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_BLOB) {
+        return command->blob->change_case != STRONGROOM__BLOB_CHANGE__CHANGE_COLLECT;
+    }
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_DELETE_RANGE ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN ||
@@ -202,6 +210,11 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
         return permitted(sr_access_permits_delete(access, caller, command->delete_range));
     case STRONGROOM__COMMAND__OPERATION_TXN:
         return permitted(sr_access_permits_txn(access, caller, command->txn));
+    case STRONGROOM__COMMAND__OPERATION_BLOB:
+        return permitted(
+            is_for_clients(command) &&
+            sr_access_permits_put(access, caller,
+                                  &(Etcdserverpb__PutRequest){.key = command->blob->write->key}));
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
                          sr_access_is_root(access, caller->user));

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "proto/validate.h"
+#include "proto/command.h"
 #include "storage/state/cluster/cluster_command.h"
 
 /* ---- Validation ---- */
@@ -144,9 +144,7 @@ static bool has_put(const Strongroom__Command *command)
 {
     return (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
             command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) ||
-           command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
-           (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
-            sr_txn_has_put(command->txn));
+           sr_command_puts(command);
 }
 
 enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,

@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/message.h"
-#include "proto/reserved_keys.h"
 #include "proto/subject.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/store_internal.h"
@@ -210,15 +209,14 @@ static int charge(struct step *step, bool rewrites, struct sr_err *err)
 
 /* ---- Hiding ---- */
 
-/* Puts @key again, with its value and its lease. Chunks are too large to copy, and the event of
- * their blob's manifest stands for them. */
+/* Puts @key again, with its value and its lease. */
 static int rewrite(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
 {
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
     struct sr_reply unwanted = {0};
     request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
     request.ignore_value = request.ignore_lease = true;
-    return sr_key_is_blob_chunk(key) ? SR_OK : sr_change_put(change, &request, &unwanted, err);
+    return sr_change_put(change, &request, &unwanted, err);
 }
 
 /* Hides the visible subject as @hidden describes, or shows the hidden one. Watchers get an event

@@ -100,6 +100,10 @@ static enum sr_api_error compress_value(void *arg, struct sr_bytes key, Protobuf
     if (!is_put) {
         return SR_API_NONE;
     }
+    if (sr_put_of_value(value)->blob != NULL) {
+        sr_buf_append_u32(&compressor->plain_sizes, 0);
+        return SR_API_NONE;
+    }
     size_t capacity = value->len - value->len / 8;
     ProtobufCBinaryData frame = {0};
     struct sr_dictionary *dictionary = NULL;

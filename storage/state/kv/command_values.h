@@ -11,6 +11,7 @@
 #define SR_STORAGE_STATE_KV_COMMAND_VALUES_H
 
 #include "base/alloc.h"
+#include "base/list.h"
 #include "proto/api_error.h"
 #include "proto/command.pb-c.h"
 #include "storage/mvcc/compression.h"
@@ -22,6 +23,12 @@ typedef enum sr_api_error sr_value_visitor(void *arg, struct sr_bytes key,
  * until it returns an error. The puts of a branch are visited in the order of their execution. */
 enum sr_api_error sr_command_visit_values(const Strongroom__Command *command,
                                           sr_value_visitor *visit, void *arg);
+
+/* Returns the put whose @value a visitor has received. */
+static inline Etcdserverpb__PutRequest *sr_put_of_value(ProtobufCBinaryData *value)
+{
+    return sr_container(value, Etcdserverpb__PutRequest, value);
+}
 
 /* ---- A proposing thread ---- */
 

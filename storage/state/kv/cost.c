@@ -8,7 +8,6 @@
 #include "storage/state/kv/cost.h"
 
 #include "proto/limits.h"
-#include "proto/reserved_keys.h"
 #include "storage/mvcc/lease/lease_keys.h"
 
 /* Multiples of a key's weight. A scan may have to seek after a put of its own transaction. */
@@ -145,6 +144,10 @@ int sr_cost_put(struct sr_cost *cost, const Etcdserverpb__PutRequest *request, s
     const struct sr_interval key = {.begin = sr_bytes_from(request->key)};
     struct extent old = {0};
     sr_work_spend(&cost->work, PUT * sr_key_weight(key.begin));
+    if (request->blob != NULL) { /* its source, its reference, and its upload */
+        sr_work_spend(&cost->work, sr_key_weight(sr_bytes_from(request->blob->copy)) +
+                                       PUT * (sr_key_weight(key.begin) + 1));
+    }
     if (request->prev_kv || request->ignore_value) {
         SR_TRY(measure(cost->view, &key, INT64_MAX, &cost->work, &old, err));
         sr_cost_bytes(cost, old.value_bytes * (request->prev_kv && request->ignore_value ? 2 : 1));
@@ -216,7 +219,7 @@ int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, bool r
     while (status == SR_OK && cost->work.left > 0 &&
            (status = sr_scan_step(scan, &scanning, &key, &version, err)) == SR_OK) {
         sr_work_spend(&cost->work, ERASE * sr_key_weight(key));
-        sr_cost_bytes(cost, rewrites && !sr_key_is_blob_chunk(key) ? version.value_size : 0);
+        sr_cost_bytes(cost, rewrites ? version.value_size : 0);
     }
     sr_scan_close(scan);
     if (cost->work.left > 0) {

@@ -10,8 +10,10 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
+#include "storage/erasure/subject_cipher.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/shares/shares.h"
+#include "storage/state/blob/format.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/index/update.h"
 #include "storage/state/kv/command_values.h"
@@ -88,6 +90,35 @@ static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_b
     change->events++;
 }
 
+int sr_change_set_internal(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
+                           struct sr_err *err)
+{
+    struct sr_version old = {.tombstone = true};
+    int status = sr_view_get_any(change->view, key, INT64_MAX, &old, err);
+    SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+    if (value.size > 0) {
+        add_event(
+            change, key, value,
+            (struct sr_version){.create_revision = old.create_revision, .version = old.version + 1},
+            0);
+    } else if (!old.tombstone) {
+        add_event(change, key, value, (struct sr_version){.tombstone = true}, 0);
+    }
+    return SR_OK;
+}
+
+/* Adds the reference for the blob that @put has, and ends its upload. */
+static int refer_to_blob(struct sr_change *change, const Etcdserverpb__PutRequest *put,
+                         struct sr_err *err)
+{
+    const uint8_t *id = put->blob->id.data;
+    struct sr_blob_name name =
+        sr_blob_name(id, SR_BLOB_REFERENCE, (uint64_t)sr_change_revision(change), change->events);
+    SR_TRY(sr_change_set_internal(change, sr_bytes_of(name.text), sr_bytes_from(put->key), err));
+    name = sr_blob_name(id, SR_BLOB_UPLOAD, 0, 0);
+    return sr_change_set_internal(change, sr_bytes_of(name.text), (struct sr_bytes){0}, err);
+}
+
 /* Write the previous key-value pair as field @tag of the response. */
 static int reply_previous(struct sr_change *change, uint8_t tag, struct sr_bytes key,
                           const struct sr_version *version, struct sr_reply *reply,
@@ -136,12 +167,16 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         version.plain_size =
             change->plain_sizes == NULL ? 0 : sr_plain_sizes_next(change->plain_sizes, request);
     }
+    if (request->blob != NULL) { /* reads show only the descriptor (compression.h) */
+        version.plain_size = (uint32_t)value.size - SR_BLOB_TRAILER_BYTES -
+                             (version.encrypted ? SR_SUBJECT_OVERHEAD_BYTES : 0);
+    }
     add_event(change, key, value, version, old.lease);
     if (exists) {
         note_obsolete(change, key, old.value_size);
     }
     sr_count(&change->store->metrics.puts, 1);
-    return SR_OK;
+    return request->blob != NULL ? refer_to_blob(change, request, err) : SR_OK;
 }
 
 /* Keys found by a delete, packed one after the other. */
@@ -298,14 +333,4 @@ int sr_change_delete_range(struct sr_change *change,
                            change->events - before);
     }
     return SR_OK;
-}
-
-int sr_change_delete_interval(struct sr_change *change, const struct sr_interval *keys,
-                              struct sr_err *err)
-{
-    struct sr_reply unwanted = {0};
-    if (change->touched != NULL) {
-        sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys->begin, keys->end);
-    }
-    return delete_interval(change, keys, false, &unwanted, err);
 }

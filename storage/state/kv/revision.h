@@ -71,9 +71,9 @@ typedef int sr_change_visitor(struct sr_change *change, struct sr_bytes key, str
 int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
                    sr_change_visitor *visit, struct sr_err *err);
 
-/* Deletes @keys, which the request does not name, and adds them to the audit entry. */
-int sr_change_delete_interval(struct sr_change *change, const struct sr_interval *keys,
-                              struct sr_err *err);
+/* Puts the internal @key, or deletes it if @value is empty. */
+int sr_change_set_internal(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
+                           struct sr_err *err);
 
 /* Between two changes: compact the history up to @revision, which is not compacted yet. SR_CRYPTO.
  */

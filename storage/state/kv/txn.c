@@ -17,6 +17,7 @@
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/blob/source.h"
 #include "storage/state/index/update.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
@@ -50,7 +51,7 @@ static int check_put(struct run *run, const Etcdserverpb__PutRequest *put,
     if (put->lease != 0 && !sr_lease_find(run->change->store, put->lease, &lease)) {
         *ret_error = SR_API_LEASE_NOT_FOUND;
     }
-    return SR_OK;
+    return sr_blob_check(run->change->view, put, ret_error, err);
 }
 
 static void check_range(const struct run *run, const Etcdserverpb__RangeRequest *range,

@@ -6,7 +6,6 @@
 #include "storage/state/lease/lease.h"
 
 #include "base/alloc.h"
-#include "proto/reserved_keys.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/kv/response.h"
@@ -52,48 +51,6 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
     return hash_lease(change, &lease, false, err);
 }
 
-/* If @key is a blob's upload marker, returns true and the interval of its chunks, whose end is kept
- * in @end (decision 0111). */
-static bool chunks_of(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret)
-{
-    if (!sr_key_is_upload_marker(key)) {
-        return false;
-    }
-    sr_buf_clear(end);
-    sr_buf_append(end, key.data, key.size - 1);
-    sr_buf_append(end, "0", 1); /* follows the slash */
-    *ret = (struct sr_interval){key, {end->data, end->size}};
-    return true;
-}
-
-/* Removes @lease with its @keys, and the chunks of its uploads as far as the budget allows. Chunks
- * beyond it remain as ordinary records, because an expiry cannot be rejected. */
-static int remove_lease(struct sr_change *change, const struct sr_lease *lease,
-                        const struct sr_bytes *keys, size_t count, struct sr_err *err)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
-    struct sr_interval chunks;
-    size_t affordable = 0;
-    while (affordable < count && change->cost->work.left > 0) {
-        if (chunks_of(keys[affordable], &end, &chunks)) {
-            SR_TRY(sr_cost_delete(change->cost, &chunks, false, err));
-        }
-        affordable += change->cost->work.left > 0;
-    }
-    if (sr_cost_error(change->cost) == SR_API_ENTRY_FULL) {
-        return SR_OK;
-    }
-    SR_TRY(hash_lease(change, lease, true, err));
-    SR_TRY(sr_change_delete_keys(change, keys, count, err));
-    for (size_t i = 0; i < affordable; i++) {
-        if (chunks_of(keys[i], &end, &chunks)) {
-            SR_TRY(sr_change_delete_interval(change, &chunks, err));
-        }
-    }
-    sr_lease_remove(change->store, lease->id);
-    return SR_OK;
-}
-
 static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
@@ -101,17 +58,17 @@ static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
     struct sr_lease_summary *summary = NULL;
     SR_TRY(sr_lease_summarize(change->view, lease->id, &summary, err));
     sr_cost_lease(change->cost, summary, SR_LEASE_REVOKE);
-    int status = SR_OK;
-    if (sr_cost_error(change->cost) != SR_API_ENTRY_FULL) {
-        SR_TRY(sr_lease_search_step(&search, change->view, SIZE_MAX, err));
-        size_t count = 0;
-        SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
-        change->view->shows_hidden = true; /* an upload expires in a grace period too */
-        status = remove_lease(change, lease, keys, count, err);
-        change->view->shows_hidden = false;
+    if (sr_cost_error(change->cost) == SR_API_ENTRY_FULL) {
+        *ret_error = SR_API_ENTRY_FULL;
+        return SR_OK;
     }
-    *ret_error = sr_cost_error(change->cost) == SR_API_ENTRY_FULL ? SR_API_ENTRY_FULL : SR_API_NONE;
-    return status;
+    SR_TRY(sr_lease_search_step(&search, change->view, SIZE_MAX, err));
+    size_t count = 0;
+    SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
+    SR_TRY(hash_lease(change, lease, true, err));
+    SR_TRY(sr_change_delete_keys(change, keys, count, err));
+    sr_lease_remove(change->store, lease->id);
+    return SR_OK;
 }
 
 int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *command, uint64_t term,

@@ -6,7 +6,6 @@
 #include "storage/state/watch/events.h"
 
 #include "base/alloc.h"
-#include "proto/reserved_keys.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/kv/response.h"
@@ -100,8 +99,7 @@ struct sr_event_position sr_event_position(const struct sr_event_iter *iter)
     return (struct sr_event_position){iter->events.revision, iter->events.sub};
 }
 
-/* Append the version of the current key before the event, if it may still be read. A chunk has no
- * value here, because an entire blob is deleted in one revision. */
+/* Append the version of the current key before the event, if it may still be read. */
 static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr_err *err)
 {
     const struct sr_version *version = &events->version;
@@ -116,7 +114,7 @@ static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr
         return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
     }
     status = sr_response_key_value(buf, SR_RESPONSE_BYTES(EVENT_PREV_KV), events->view, events->key,
-                                   &previous, !sr_key_is_blob_chunk(events->key), err);
+                                   &previous, true, err);
     return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
 }
 

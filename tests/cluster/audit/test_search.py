@@ -100,19 +100,6 @@ def test_an_earlier_watcher_and_a_replayed_response_are_reads(audited):
     assert Report(audited, "--record", "person/3", "--since", since)["Calls"][0]["operation"] == "watch"
 
 
-def test_a_read_that_starts_at_a_chunk_is_an_access(audited):
-    chunk = b"person/5/scan/.sr-blob/" + b"0" * 32 + b"/00000000"
-    audited.pki.client("intruder")
-    with audited.nodes[0].channel(client="intruder") as channel:
-        call(channel, m.RangeRequest(key=chunk))
-        call(channel, m.RangeRequest(key=chunk, range_end=b"person/50"))
-    assert operations(audited, "--key", "person/5/scan", "--reads") == ["range", "range"]
-    assert operations(audited, "--key", "person/5/sca", "--reads") == []
-    read = {"use": "read", "key": "person/5/scan"}
-    lines = cli_json(audited, "export", "--subject", "person/5/")
-    assert [line["keys"] for line in lines if line.get("certificate") == "intruder"] == [[read], [{**read, "range": True}]]
-
-
 def test_a_rule_is_a_change_of_access(audited):
     audited.strongroom("role", "add", "nurse")
     audited.strongroom("role", "require-attribution", "nurse", "care/", "--prefix")

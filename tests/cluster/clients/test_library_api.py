@@ -36,7 +36,7 @@ def test_library_on_a_node(one_node, name):
             assert int(re.search(rb'KV/Txn",code="OK"} (\d+)', page.read())[1]) < 2000
 
 
-@pytest.mark.parametrize("name", ["keys", "records", "blobs"])
+@pytest.mark.parametrize("name", ["keys", "records"])
 def test_library_on_an_etcd(tmp_path, name):
     with Etcd(tmp_path) as etcd:
         run(name, {**os.environ, "STRONGROOM_ENDPOINTS": f"http://127.0.0.1:{etcd.port}", "SERVER_IS_ETCD": "yes"})

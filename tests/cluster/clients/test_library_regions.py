@@ -158,8 +158,9 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
 
     leases[unleased] = unleased.lease_grant(ttl=600).lease
     leases[erased] = erased.acquire("care/erased", ttl=600).lease
+    before = both.get("care/a").revision
     erased.blob_write(value="x" * (1 << 20))
-    wait_for(lambda: len(both.get("care/blob/", flags=PREFIX | KEYS_ONLY).records) == 2, "the chunk")
+    wait_for(lambda: both.get("care/a").revision > before, "the chunk")
     lost = kept.put("care/a", "lost")
     kept.cache_get("care/a", revision=lost.revision)
     logged_in = [open_client(stack, cluster, [old], follows_successor=True, **login) for login in (PASSWORD, PASSWORD_ONLY)]

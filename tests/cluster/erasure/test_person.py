@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from harness.audit import cluster as audited
-from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import erase, put, records, restore_new_cluster, start_with_subjects, wait_complete
 
@@ -124,30 +124,14 @@ def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_pat
     assert ("app", [{"use": "read", "key": PLAN}]) in accesses
     assert ("app", [{"use": "read", "key": "person/1/", "range": True}]) in accesses
     assert [(line["purpose"], line["keys"]) for line in lines if line.get("on_behalf_of") == "dr-bo"] == [
-        ("direct-care", [{"use": "read", "key": SCAN}])] * 2  # the manifest and the chunk
+        ("direct-care", [{"use": "read", "key": SCAN}])] * 2  # the size and the chunk
     assert (lines[-1]["type"], lines[-1]["audit"], lines[-1]["accesses"]) == ("summary", "complete", len(accesses))
 
 
-def test_the_command_and_a_killed_upload(deployment, client):
-    node = deployment.nodes[0]
+def test_the_blob_command(deployment, client):
     assert client.run("blob", "get", SCAN, "--offset", (1 << 20) - 2, "--length", 4) == LETTER[(1 << 20) - 2:][:4]
     assert client.lines("blob", "get", SCAN, "--info")[0]["size"] == len(LETTER)
     for value in (LETTER, 2 * LETTER):
         done = subprocess.run([STRONGROOM, "put", "large"], input=value, env=deployment.cluster.environment(),
                               capture_output=True, check=False)
         assert done.returncode != 0 and b"strongroom blob put" in done.stderr
-
-    def count():
-        return int(client.run("list", SCAN, "--count"))
-
-    with subprocess.Popen([STRONGROOM, "blob", "put", SCAN, "--ttl", "3"], stdin=subprocess.PIPE,
-                          env=deployment.cluster.environment()) as upload:
-        upload.stdin.write(LETTER)
-        upload.stdin.flush()
-        wait_for(lambda: count() == 4 + 3, "a marker and two chunks")
-        upload.kill()
-    node.kill()
-    deployment.cluster.start()
-    wait_for(lambda: count() == 4, "the upload to be removed")
-    assert client.run("blob", "get", SCAN) == LETTER
-    assert client.lines("blob", "del", SCAN)[0]["deleted"] == 1 and count() == 0

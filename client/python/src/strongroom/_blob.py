@@ -84,7 +84,8 @@ class AsyncBlobReader(_Reader):
 class _Writer:
     def __init__(self, client: AsyncDriver | SyncDriver, handle: _native.Handle, fence: Fence | None,
                  timeout: float | None) -> None:
-        self.info: BlobInfo | None = None  #: set by the commit
+        self.revision = 0  #: set by the commit
+        self._upload = b""
         self._client, self._handle, self._fence, self._timeout = client, handle, fence, timeout
         self._is_intact = True  # false from the start of a write until it succeeds
 
@@ -107,10 +108,15 @@ class BlobWriter(_Writer, io.BufferedIOBase):
         self._is_intact = True
         return len(value)
 
-    def commit(self, *, repeat: bytes | None = None) -> BlobInfo:
-        """Commits before the end of the block, so that an OutcomeUnknown can be resolved."""
-        self.info = BlobInfo(*self._use(_native.BLOB_COMMIT, fence=self._fence, repeat=repeat))
-        return self.info
+    def commit(self, *, repeat: bytes | None = None) -> int:
+        """Commits before the end of the block, so that an OutcomeUnknown can be resolved. Returns the revision."""
+        self.revision = self._use(_native.BLOB_COMMIT, fence=self._fence, repeat=repeat)
+        return self.revision
+
+    def finish(self) -> bytes:
+        """Returns the upload, a secret, for txn.publish_blob. The end of the block then does not commit it."""
+        self._upload = self._use(_native.BLOB_FINISH)
+        return self._upload
 
 
 class AsyncBlobWriter(_Writer):
@@ -122,6 +128,10 @@ class AsyncBlobWriter(_Writer):
         self._is_intact = True
         return len(value)
 
-    async def commit(self, *, repeat: bytes | None = None) -> BlobInfo:
-        self.info = BlobInfo(*await self._use(_native.BLOB_COMMIT, fence=self._fence, repeat=repeat))
-        return self.info
+    async def commit(self, *, repeat: bytes | None = None) -> int:
+        self.revision = await self._use(_native.BLOB_COMMIT, fence=self._fence, repeat=repeat)
+        return self.revision
+
+    async def finish(self) -> bytes:
+        self._upload = await self._use(_native.BLOB_FINISH)
+        return self._upload

@@ -40,7 +40,6 @@ class Connection:
 
 def forks() -> int:
     """Returns a number that increases in the child of a fork."""
-def is_reserved(key: str | bytes, /) -> bool: ...
 
 GET: int
 GET_RANGE: int
@@ -64,7 +63,7 @@ BLOB_WRITE: int
 BLOB_COMMIT: int
 BLOB_OPEN: int
 BLOB_READ: int
-BLOB_DELETE: int
+BLOB_FINISH: int
 FIND: int
 ERASE: int
 ERASE_CANCEL: int

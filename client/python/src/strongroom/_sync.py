@@ -116,17 +116,16 @@ class Client(SyncDriver):
         return int(self._call(_native.DELETE, key, b"", prefix and _native.PREFIX, timeout, 0, 0, fence, repeat))
 
     def count(self, prefix: Data, *, timeout: float | None = None) -> int:
-        """Returns the number of keys with the prefix, including those of blobs and indexes."""
+        """Returns the number of keys with the prefix."""
         return int((self._call(_native.GET_RANGE, prefix, b"", _native.PREFIX | _native.COUNT_ONLY, timeout))[1])
 
     def list(self, prefix: Data, *, end: Data | None = None, limit: int | None = None, descending: bool = False,
              cursor: str | None = None, revision: int = 0, at: datetime.datetime | None = None,
-             keys_only: bool = False, stale: bool = False, reserved: bool = False,
+             keys_only: bool = False, stale: bool = False,
              timeout: float | None = None) -> Listing:
         """Yields the records with the prefix, or from there to end, in key order and at one revision.
 
-        If limit ends the iteration, the result's cursor continues it, in any process. Skips the keys of chunks and
-        indexes unless reserved. The timeout applies to each batch.
+        If limit ends the iteration, the result's cursor continues it, in any process. The timeout applies to each batch.
         """
         if limit is not None and limit < 1:
             raise errors.Invalid("limit must be at least 1")
@@ -141,12 +140,11 @@ class Client(SyncDriver):
                                  limit=min(limit + 1, _BATCH_RECORDS_MAX) if limit else 0)
                 while records := self._call(_native.NEXT, timeout=timeout, handle=handle):
                     for record in records:
-                        if reserved or not _native.is_reserved(record.key):
-                            if count == limit:
-                                yield span.cursor_after(last)
-                                return
-                            count, last = count + 1, record.key
-                            yield record
+                        if count == limit:
+                            yield span.cursor_after(last)
+                            return
+                        count, last = count + 1, record.key
+                        yield record
             yield ""
 
         return Listing(items())
@@ -312,22 +310,17 @@ class Client(SyncDriver):
             self._call(_native.BLOB_CREATE, key, timeout=timeout, handle=handle)
             writer = BlobWriter(self, handle, fence, timeout)
             yield writer
-            if writer.info is None:
+            if not (writer.revision or writer._upload):
                 writer.commit()
 
     @contextlib.contextmanager
     def open_blob(self, key: Data, *, revision: int = 0, at: datetime.datetime | None = None,
                         timeout: float | None = None) -> Iterator[BlobReader]:
-        """Provides a seekable file of verified bytes. Later changes to the key do not affect it."""
+        """Provides a seekable file. Later changes to the key do not affect it."""
         revision = self._revision(revision, at, timeout)
         with self._handle() as handle:
             info = self._call(_native.BLOB_OPEN, key, b"", 0, timeout, revision, handle=handle)
             yield BlobReader(self, handle, info, timeout)
-
-    def delete_blob(self, key: Data, *, fence: Fence | None = None, repeat: bytes | None = None,
-                          timeout: float | None = None) -> bool:
-        """Deletes a blob, and aborts uploads to it. Returns whether it existed."""
-        return bool(self._call(_native.BLOB_DELETE, key, b"", 0, timeout, 0, 0, fence, repeat))
 
     # ---- Erasure. The audit log stores the reason, so it must not identify the person. ----
 

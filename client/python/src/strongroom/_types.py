@@ -30,6 +30,11 @@ class Record(NamedTuple):
     version: int  #: 1 on creation, and incremented by each put
     lease: int  #: 0: none
 
+    @property
+    def is_blob(self) -> bool:
+        """Whether value only describes a blob, which open_blob reads."""
+        return self.value.startswith(b"strongroom-blob:1 size=")
+
 
 class Event(NamedTuple):
     record: Record  #: of a deletion: only key and mod_revision

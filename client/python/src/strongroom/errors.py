@@ -97,7 +97,7 @@ class Replaced(Error):
 
 
 class Corrupt(Error):
-    """A chunk of a blob does not match its digest."""
+    """A stored value or chunk cannot be decoded."""
     code = "CORRUPT"
 
 

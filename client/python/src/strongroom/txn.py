@@ -98,3 +98,17 @@ def put(key: Data, value: Data, *, lease: int = 0, previous: bool = False) -> Op
 
 def delete(key: Data, *, prefix: bool = False, previous: bool = False) -> Operation:
     return Operation(("d", key, b"", 0, prefix * _native.PREFIX | previous * _native.PREVIOUS, 0))
+
+
+def publish_blob(key: Data, upload: bytes, *, lease: int = 0) -> Operation:
+    """Puts the upload that BlobWriter.finish has returned for this key."""
+    return Operation(("b", key, upload, lease, 0, 0))
+
+
+def copy_blob(source: Data, key: Data, *, lease: int = 0) -> Operation:
+    """Puts the blob that source had before the transaction. No data is copied."""
+    return Operation(("c", source, key, lease, 0, 0))
+
+
+def move_blob(source: Data, key: Data, *, lease: int = 0) -> Operation:
+    return Operation(("m", source, key, lease, 0, 0))

@@ -275,41 +275,6 @@ static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(voi
 }
 
 #define TOO_LARGE_BYTES (32 << 20)
-#define UPLOAD          "p/1/scan/.sr-blob/0123456789abcdef0123456789abcdef/"
-
-static void test_chunks_are_hidden_without_being_copied_or_counted(void **state)
-{
-    enum { VALUE_BYTES = 1024 * 1024, CHUNKS = TOO_LARGE_BYTES / VALUE_BYTES + 1 };
-    struct fixture *fixture = *state;
-    char key[100];
-    char *value = memset(sr_zalloc(VALUE_BYTES + 1), 'v', VALUE_BYTES);
-    int64_t others = count_at(fixture, 0);
-    for (unsigned i = 0; i < CHUNKS; i++) {
-        (void)snprintf(key, sizeof(key), UPLOAD "%08x", i);
-        applied(fixture, encrypted(fixture, put_text(key, value)));
-        commands_reset();
-    }
-    sr_free(value);
-    int64_t revision = sr_store_revision(fixture->store);
-    applied(fixture, hide("p/1/"));
-    assert_int_equal(count_at(fixture, 0), others);
-    applied(fixture, cancel("p/1/"));
-    assert_int_equal(count_at(fixture, 0), others + CHUNKS);
-    assert_int_equal(sr_store_revision(fixture->store), revision);
-}
-
-static void test_an_upload_expires_while_it_is_hidden(void **state)
-{
-    struct fixture *fixture = *state;
-    int64_t others = count_at(fixture, 0);
-    applied(fixture, grant(1, 60));
-    applied(fixture, encrypted(fixture, under_lease(put_text(UPLOAD, ""), 1)));
-    applied(fixture, encrypted(fixture, put_text(UPLOAD "00000000", "v")));
-    applied(fixture, hide("p/1/"));
-    applied(fixture, revoke_lease(1));
-    applied(fixture, cancel("p/1/"));
-    assert_int_equal(count_at(fixture, 0), others);
-}
 
 static void test_requests_beyond_the_limits_change_nothing(void **state)
 {
@@ -352,8 +317,6 @@ int main(void)
         subjects_test(test_a_transaction_restarts_after_an_erasure),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
-        subjects_test(test_chunks_are_hidden_without_being_copied_or_counted),
-        subjects_test(test_an_upload_expires_while_it_is_hidden),
         subjects_test(test_requests_beyond_the_limits_change_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

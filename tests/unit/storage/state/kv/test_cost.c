@@ -6,7 +6,6 @@
 
 #include "storage/state/apply_internal.h"
 
-#define UPLOAD "b/.sr-blob/0123456789abcdef0123456789abcdef/"
 enum { LONG = 32000, MIB = 1 << 20 };
 
 /* Returns @prefix and @number, padded to at least @size bytes. */
@@ -123,17 +122,6 @@ static void a_lease_is_limited_when_keys_are_attached(void **state)
     assert_int_equal(count_of(*state, "k", "m"), 1);
 }
 
-static void a_revocation_leaves_chunks_beyond_its_budget(void **state)
-{
-    size_t count = SR_COMMAND_COST_MAX / 2 / long_weight(UPLOAD) + 1;
-    put_keys(*state, UPLOAD, count, LONG, 0);
-    applied(*state, grant(1, 60));
-    applied(*state, under_lease(put_text(UPLOAD, ""), 1));
-    applied(*state, revoke_lease(1));
-    assert_string_equal(pair_of(*state, UPLOAD), "none");
-    assert_int_equal(count_of(*state, "b", "c"), count);
-}
-
 /* Checks a count in a write against a read, which skips nothing. Returns its cost. */
 static size_t cost_of_count(struct fixture *fixture, const char *key, const char *end)
 {
@@ -196,7 +184,6 @@ int main(void)
         commands_test(copied_and_returned_values_are_charged),
         commands_test(a_full_entry_runs_only_small_commands),
         commands_test(a_lease_is_limited_when_keys_are_attached),
-        commands_test(a_revocation_leaves_chunks_beyond_its_budget),
         commands_test(a_long_history_has_a_fixed_cost),
         commands_test(costs_and_results_are_the_same_on_all_members),
     };

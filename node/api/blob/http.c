@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Serves a plain HTTP transfer with the calls that a client library would make, one at a time:
+ *
+ *    PUT  Blob.Create, Blob.Write for each chunk, and KV.Put; Blob.Abort if it does not get that
+ * far GET  Blob.Read for the size, and then for each chunk at that version
+ */
+#include "base/clock.h"
+#include "base/secret.h"
+#include "node/api/blob/blob.h"
+#include "node/api/core/subrequest.h"
+#include "proto/blob.h"
+#include "proto/blob.pb-c.h"
+#include "proto/command.h"
+#include "proto/message.h"
+#include "storage/encryption/aead.h"
+
+/* A subrequest that fails with UNAVAILABLE, as in an election, is retried this often and long. */
+#define RETRY_PAUSE_MS 100
+#define RETRY_MS_MAX   20000
+
+struct transfer {
+    struct api_subrequest subrequest;
+    struct sr_buf key;
+    struct sr_buf data; /* to write or to send */
+    int64_t offset;     /* of that data */
+    int64_t end;        /* of a download */
+    int64_t revision;   /* likewise */
+    bool has_begun;     /* the upload exists, or the download is described */
+    bool is_complete;   /* all chunks of the upload are written */
+    uint8_t upload[SR_BLOB_UPLOAD_BYTES];
+    uint8_t request_id[SR_REQUEST_ID_BYTES];
+    bool has_sent; /* a subrequest, whose result is not handled yet */
+    uint64_t first_failure_ms;
+    uint64_t retry_ms;
+};
+
+static struct transfer *transfer_of(struct api_subrequest *subrequest)
+{
+    return sr_container(subrequest, struct transfer, subrequest);
+}
+
+static void send_request(struct transfer *transfer, const char *path,
+                         const ProtobufCMessage *request)
+{
+    transfer->has_sent = true;
+    transfer->subrequest.wants_tick = false;
+    api_subrequest_send(&transfer->subrequest, path, request, transfer->subrequest.step);
+}
+
+/* ---- Uploads ---- */
+
+static void send_upload(struct transfer *transfer, const char *path)
+{
+    Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
+    request.key = sr_binary_from(sr_buf_bytes(&transfer->key));
+    request.upload = (ProtobufCBinaryData){sizeof(transfer->upload), transfer->upload};
+    request.offset = transfer->data.size > 0 ? transfer->offset : 0;
+    request.data = sr_binary_from(sr_buf_bytes(&transfer->data));
+    send_request(transfer, path, &request.base);
+}
+
+static void abort_upload(struct api_subrequest *subrequest)
+{
+    api_subrequest_cancel(subrequest);
+    sr_buf_close(&transfer_of(subrequest)->data);
+    subrequest->run_to_completion = true;
+    subrequest->step = api_subrequest_free;
+    send_upload(transfer_of(subrequest), "/strongroom.v1.Blob/Abort");
+}
+
+static void publish(struct transfer *transfer)
+{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__BlobSource source = ETCDSERVERPB__BLOB_SOURCE__INIT;
+    source.upload = (ProtobufCBinaryData){sizeof(transfer->upload), transfer->upload};
+    source.size = transfer->offset;
+    put.key = sr_binary_from(sr_buf_bytes(&transfer->key));
+    put.blob = &source;
+    transfer->is_complete = true;
+    transfer->subrequest.request_id = transfer->request_id;
+    send_request(transfer, "/etcdserverpb.KV/Put", &put.base);
+}
+
+static void continue_upload(struct transfer *transfer, struct sr_call *call)
+{
+    if (!transfer->has_begun) {
+        send_upload(transfer, "/strongroom.v1.Blob/Create");
+    } else if (!sr_call_reserve(call, 2 * SR_BLOB_CHUNK_BYTES)) { /* the data and its request */
+        return;
+    } else if (transfer->data.size == 0 && !call->http->receive(call, &transfer->data)) {
+        (void)sr_call_reserve(call, 0);
+    } else if (transfer->data.size > 0) {
+        send_upload(transfer, "/strongroom.v1.Blob/Write");
+    } else {
+        sr_buf_close(&transfer->data);
+        publish(transfer);
+    }
+}
+
+static void on_uploaded(struct transfer *transfer)
+{
+    /* A PutResponse has the same header. */
+    SR_AUTO_PTR(sr_message_free)
+    Strongroom__V1__BlobUploadResponse *response = api_subrequest_response(
+        &transfer->subrequest, &strongroom__v1__blob_upload_response__descriptor);
+    if (response != NULL && transfer->is_complete) {
+        const Etcdserverpb__PutResponse put = ETCDSERVERPB__PUT_RESPONSE__INIT;
+        api_subrequest_reply(&transfer->subrequest, response->header->revision, &put.base);
+    } else if (response != NULL && !transfer->has_begun) {
+        memcpy(transfer->upload, response->upload.data, sizeof(transfer->upload));
+        transfer->has_begun = true;
+        transfer->subrequest.on_client_gone = abort_upload;
+    }
+    transfer->offset += (int64_t)transfer->data.size;
+    sr_buf_close(&transfer->data);
+}
+
+/* ---- Downloads ---- */
+
+static void continue_download(struct transfer *transfer, struct sr_call *call)
+{
+    int64_t size = (int64_t)transfer->data.size;
+    if (size > 0 && !sr_call_send(call, &transfer->data)) {
+        return;
+    }
+    sr_buf_close(&transfer->data);
+    transfer->offset += size;
+    if (transfer->has_begun && transfer->offset == transfer->end) {
+        api_stream_end(transfer->subrequest.api, &transfer->subrequest.stream);
+    } else if (sr_call_has_space(call)) {
+        Strongroom__V1__BlobReadRequest request = STRONGROOM__V1__BLOB_READ_REQUEST__INIT;
+        request.key = sr_binary_from(sr_buf_bytes(&transfer->key));
+        request.revision = transfer->revision;
+        request.offset = transfer->offset;
+        request.limit = transfer->end - transfer->offset;
+        send_request(transfer, "/strongroom.v1.Blob/Read", &request.base);
+    }
+}
+
+static void on_read(struct transfer *transfer, struct sr_call *call)
+{
+    SR_AUTO_PTR(sr_message_free)
+    Strongroom__V1__BlobReadResponse *response = api_subrequest_response(
+        &transfer->subrequest, &strongroom__v1__blob_read_response__descriptor);
+    if (response != NULL && transfer->has_begun) {
+        sr_buf_append(&transfer->data, response->data.data, response->data.len);
+    } else if (response != NULL) {
+        call->http->describe(call, response->size, response->digest.data);
+        transfer->has_begun = true;
+        transfer->revision = response->mod_revision;
+        transfer->offset = call->http->offset;
+        transfer->end = call->http->offset + call->http->length;
+    }
+}
+
+/* ---- Steps ---- */
+
+static void handle_result(struct transfer *transfer, struct sr_call *call, uint64_t now_ms)
+{
+    struct api_subrequest *subrequest = &transfer->subrequest;
+    uint64_t since_ms = transfer->first_failure_ms != 0 ? transfer->first_failure_ms : now_ms;
+    transfer->first_failure_ms = 0;
+    if (subrequest->code == SR_GRPC_UNAVAILABLE && transfer->has_begun &&
+        now_ms < since_ms + RETRY_MS_MAX) {
+        transfer->first_failure_ms = since_ms;
+        transfer->retry_ms = now_ms + RETRY_PAUSE_MS;
+    } else if (subrequest->code != SR_GRPC_OK) {
+        api_subrequest_forward_error(subrequest);
+    } else if (call->http->is_upload) {
+        on_uploaded(transfer);
+    } else {
+        on_read(transfer, call);
+    }
+    sr_buf_close(&subrequest->request);
+    sr_buf_close(&subrequest->response);
+}
+
+static void step(struct api_subrequest *subrequest)
+{
+    struct transfer *transfer = transfer_of(subrequest);
+    struct sr_call *call = subrequest->stream.call;
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    if (subrequest->in_flight) {
+        return;
+    }
+    subrequest->wants_tick = true;
+    if (SR_TAKE(transfer->has_sent)) {
+        handle_result(transfer, call, now_ms);
+    }
+    if (!subrequest->has_client || now_ms < transfer->retry_ms) {
+        return;
+    }
+    if (call->http->is_upload) {
+        continue_upload(transfer, call);
+    } else {
+        continue_download(transfer, call);
+    }
+}
+
+static void close_transfer(struct api_subrequest *subrequest)
+{
+    struct transfer *transfer = transfer_of(subrequest);
+    sr_buf_wipe(&transfer->key);
+    sr_buf_close(&transfer->data);
+    sr_secret_wipe(transfer->upload, sizeof(transfer->upload));
+}
+
+void api_blob_http(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    if (call->http == NULL) {
+        sr_call_fail(call, SR_GRPC_UNIMPLEMENTED, "strongroom: this method is not for gRPC");
+        return;
+    }
+    struct transfer *transfer = sr_zalloc(sizeof(*transfer));
+    sr_buf_append(&transfer->key, call->http->key.data, call->http->key.size);
+    sr_random_bytes(transfer->request_id, sizeof(transfer->request_id));
+    transfer->revision = call->http->revision;
+    transfer->subrequest.is_transfer = true;
+    transfer->subrequest.close = close_transfer;
+    api_subrequest_start(api, &transfer->subrequest, call, step);
+}

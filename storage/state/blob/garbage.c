@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides from the versions that this node still stores. What one node has removed can be read on
+ * none, so no rule of retention is repeated here.
+ */
+#include "storage/state/blob/garbage.h"
+
+#include "proto/message.h"
+#include "storage/state/blob/read.h"
+
+#define STEP_WORK 2048
+
+/* Finds the oldest stored version of @key at or after @revision, by bisection. It is zeroed if
+ * there is none. */
+static int find_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                       struct sr_work *work, struct sr_version *ret, struct sr_err *err)
+{
+    int64_t low = revision;
+    int64_t high = sr_view_revision(view);
+    *ret = (struct sr_version){0};
+    /* The first three probes decide the common cases. */
+    for (int probes = 0; low <= high; probes++) {
+        int64_t at = probes == 0 ? low : probes < 3 ? high : low + (high - low) / 2;
+        struct sr_version version = {0};
+        int status = sr_view_get_any(view, key, at, &version, err);
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+        sr_work_spend(work, sr_key_weight(key));
+        if (version.mod_revision >= revision) {
+            *ret = version;
+            high = version.mod_revision - 1;
+        } else {
+            low = at + 1;
+        }
+    }
+    return SR_OK;
+}
+
+/* A reference also covers the versions that puts with ignore_value made. Those are consecutive, so
+ * if any of them is left, it is the oldest. */
+static int needs_reference(struct sr_view *view, const struct sr_blob_name *name,
+                           struct sr_work *work, bool *ret, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
+    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
+    struct sr_version version;
+    SR_TRY(sr_blob_get_part(view, *name, INT64_MAX, &version, &key, err));
+    SR_TRY(find_oldest(view, sr_buf_bytes(&key), (int64_t)name->number, work, &version, err));
+    int status = sr_blob_of_version(view, sr_buf_bytes(&key), &version, &blob, err);
+    *ret = status == SR_KEY || (status == SR_OK && memcmp(blob.id, name->id, sizeof(blob.id)) == 0);
+    return status == SR_KEY || status == SR_INVALID || status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Examines the key at the position. Moves that past a blob whose chunks are needed. */
+static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t wall_ms,
+                   struct sr_work *work, struct sr_err *err)
+{
+    const struct sr_blob_name name = scan->position;
+    struct sr_version upload;
+    uint32_t ttl = 0;
+    bool is_needed = false;
+    SR_TRY(sr_blob_get_upload(view, name.id, &upload, &ttl, err));
+    if (name.part == SR_BLOB_UPLOAD) {
+        is_needed = ttl > 0 && wall_ms < upload.time_ms + (uint64_t)ttl * 1000;
+    } else if (name.part == SR_BLOB_REFERENCE) {
+        SR_TRY(needs_reference(view, &name, work, &is_needed, err));
+    } else if (upload.mod_revision != 0 || memcmp(scan->in_use, name.id, sizeof(name.id)) == 0) {
+        scan->position = sr_blob_name(name.id, SR_BLOB_SUMMARIES, UINT64_MAX, 0);
+        return SR_OK;
+    }
+    if (is_needed) {
+        memcpy(scan->in_use, name.id, sizeof(name.id));
+    } else {
+        scan->names[scan->count] = name;
+        scan->keys[scan->count] = sr_binary_from(sr_bytes_of(scan->names[scan->count].text));
+        scan->count++;
+    }
+    return SR_OK;
+}
+
+/* Moves the position to the next live key. Errors as for sr_scan_step. */
+static int advance(struct sr_blob_scan *scan, struct sr_view *view, struct sr_work *work,
+                   struct sr_err *err)
+{
+    const struct sr_interval uploads = {sr_bytes_of(SR_BLOB_UPLOADS),
+                                        sr_bytes_of(SR_BLOB_UPLOADS "~")};
+    const struct sr_interval parts = {sr_bytes_of(SR_BLOB_PARTS), sr_bytes_of(SR_BLOB_PARTS "~")};
+    struct sr_bytes key = sr_bytes_of(scan->position.text);
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *keys = NULL;
+    SR_TRY(
+        sr_scan_open(view, scan->is_of_uploads ? &uploads : &parts, INT64_MAX, &key, &keys, err));
+    sr_scan_include_internal(keys);
+    for (;;) {
+        int status = sr_scan_step(keys, work, &key, &(struct sr_version){0}, err);
+        if (sr_blob_name_parse(sr_scan_position(keys), &scan->position) || status != SR_OK) {
+            return status;
+        }
+    }
+}
+
+int sr_blob_scan_step(struct sr_blob_scan *scan, struct sr_store *store, uint64_t wall_ms,
+                      struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_work work = {.left = STEP_WORK};
+    scan->count = 0;
+    SR_TRY(sr_view_open(store, &view, err));
+    while (scan->count < SR_BLOB_GARBAGE_KEYS_MAX) {
+        int status = advance(scan, view, &work, err);
+        if (status == SR_NOT_FOUND) {
+            scan->position = (struct sr_blob_name){0};
+            memset(scan->in_use, 0, sizeof(scan->in_use));
+            return SR_OK;
+        }
+        SR_TRY(status);
+        SR_TRY(examine(scan, view, wall_ms, &work, err));
+    }
+    return SR_AGAIN;
+}

@@ -1,0 +1,269 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests blobs through plain HTTP, JSON, and the command."""
+
+import base64
+import contextlib
+import hashlib
+import http.client
+import json
+import random
+import shutil
+import subprocess
+
+import pytest
+
+from harness.admin import metric
+from harness.audit.cluster import configure, search
+from harness.auth.users import setup_users
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.command import Command, cli_json
+from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import erase, records, restore_new_cluster, start_with_subjects, wait_complete
+
+MIB = 1 << 20
+DATA = random.Random(1).randbytes(MIB) + b"compressible" * 100_000
+
+
+def digest(data):
+    return hashlib.sha256(b"".join(hashlib.sha256(data[at:at + MIB]).digest() for at in range(0, len(data), MIB))).hexdigest()
+
+
+def descriptor(data):
+    return f"strongroom-blob:1 size={len(data)} digest={digest(data)}".encode()
+
+
+class Web:
+    def __init__(self, node, *login):
+        self.node, self.headers = node, {}
+        if login:
+            self.headers["Authorization"] = self.call("auth/authenticate", name=login[0], password=login[1])["token"]
+
+    def connect(self):
+        return contextlib.closing(http.client.HTTPSConnection(
+            "127.0.0.1", self.node.client_port, timeout=WAIT_TIMEOUT_S, context=self.node.cluster.tls_context(alpn=("http/1.1",))))
+
+    def send(self, method, path, body=None, headers=None):
+        with self.connect() as connection:
+            connection.request(method, "/v3/" + path, body, {**self.headers, **(headers or {})})
+            response = connection.getresponse()
+            return response.status, response.read(), response.headers
+
+    def put(self, key, data):
+        status, body, _ = self.send("PUT", "blobs/" + key, data)
+        assert status == 200, body
+        return int(json.loads(body)["header"]["revision"])
+
+    def get(self, key):
+        """Returns the data, or the status of an error."""
+        status, body, _ = self.send("GET", "blobs/" + key)
+        return body if status == 200 else status
+
+    def call(self, path, error=None, headers=None, **request):
+        status, body, _ = self.send("POST", path, json.dumps(request, default=lambda data: base64.b64encode(data).decode()), headers)
+        assert status == 200 if error is None else error in body.decode(), body
+        return json.loads(body)
+
+    def blob(self, method, error=None, **request):
+        return self.call("strongroom/blob/" + method, error, **request)
+
+    def compact(self):
+        self.call("kv/compaction", revision=self.call("kv/put", key=b"churn")["header"]["revision"])
+
+
+@pytest.fixture
+def web(one_node):
+    configure(one_node.nodes, read_prefixes=["care/"])
+    one_node.start()
+    return Web(one_node.nodes[0])
+
+
+def test_http(web):
+    first = web.put("a%2Fb%00", DATA)
+    for data in (b"", b"x", DATA[:MIB]):
+        web.put("a/b%00", iter([data]))  # chunked
+        assert web.get("a/b%00") == data
+    path, size, tag = f"blobs/a/b%00?revision={first}", len(DATA), f'"{digest(DATA)}"'
+    status, body, headers = web.send("HEAD", path)
+    assert (status, body, headers["etag"], headers["content-length"]) == (200, b"", tag, str(size))
+    for text, start, end in (("0-0", 0, 1), (f"{MIB - 1}-{MIB}", MIB - 1, MIB + 1), ("-7", size - 7, size), ("5-", 5, size),
+                             ("5-" + "9" * 30, 5, size), ("-" + "9" * 30, 0, size)):
+        status, body, headers = web.send("GET", path, None, {"Range": "bytes=" + text, "If-Range": tag})
+        assert (status, headers["content-range"], body) == (206, f"bytes {start}-{end - 1}/{size}", DATA[start:end])
+    for text, status in ((f"{size}-", 416), ("-0", 416), ("2-1", 200), ("0-1,3-4", 200), ("", 200), ("-", 200)):
+        assert web.send("GET", path, None, {"Range": "bytes=" + text})[0] == status
+    assert web.send("GET", path, None, {"Range": "bytes=0-0", "If-Range": '"other"'})[:2] == (200, DATA)
+    assert [web.get(key) for key in ("none", "", "a%", "a%0", "a?x=1", "a?revision=")] == [404] + [400] * 5
+    assert web.send("DELETE", path)[0] == 405 and web.send("PUT", "blobs/a", b"", {"If-Match": tag})[0] == 400
+    for name in ("Origin", "Sec-Fetch-Site", "Host"):
+        assert web.send("GET", path, None, {name: "pages.example"})[0] == 403
+
+    pki = web.node.cluster.pki
+    curl = ["curl", "-sSf", "--http2", "--cacert", pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key", pki.path("app.key"),
+            web.node.endpoint + "/v3/blobs/h2"]
+    subprocess.run([*curl, "-T-"], input=DATA, check=True)
+    assert subprocess.run([*curl, "-T-", "-H", "Content-Length: 9"], input=b"short", check=False).returncode != 0
+    assert subprocess.check_output(curl) == DATA
+
+
+def test_a_blob_is_one_record_that_cannot_be_forged(web):
+    everything = {"key": b"\0", "range_end": b"\0"}
+    revision = web.put("a", DATA)
+    web.call("kv/put", key=b"\xff\xff\xff")
+    for value in (descriptor(DATA), descriptor(DATA) + bytes(100_000)):
+        web.call("kv/put", "descriptor", key=b"b", value=value)
+        web.call("kv/txn", "descriptor", success=[{"request_txn": {"success": [{"request_put": {"key": b"b", "value": value}}]}}])
+        web.call("kv/put", "value is provided", key=b"a", value=value, ignore_value=True)
+        web.call("kv/put", "needs either", key=b"b", value=value, blob={"copy": b"a"})
+    web.call("kv/put", "needs either", key=b"b", blob={"id": bytes(16), "revision": revision})
+    web.call("kv/put", "needs either", key=b"a", blob={"copy": b"a"}, ignore_value=True)
+    assert records(web.node) == {b"a": descriptor(DATA), b"\xff\xff\xff": b""}
+    assert web.call("kv/range", count_only=True, **everything)["count"] == "2"
+    assert web.call("kv/txn", compare=[{"target": "MOD", "result": "GREATER", "mod_revision": revision - 1, **everything},
+                                       {"target": "VALUE", "key": b"a", "value": descriptor(DATA)}])["succeeded"]
+    assert web.call("kv/deleterange", **everything)["deleted"] == "2"
+    assert len(web.call("strongroom/history/list", **everything)["versions"]) == 4
+    with web.connect() as connection:
+        connection.request("POST", "/v3/watch", json.dumps(
+            {"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": 1, "prev_kv": True}}))
+        events = next(filter(None, (json.loads(line)["result"].get("events") for line in connection.getresponse())))
+    assert len(events) == 4 and events[2]["prev_kv"] == events[0]["kv"]
+    assert base64.b64decode(events[0]["kv"]["value"]) == descriptor(DATA)
+
+
+def test_uploads_are_checked_authorized_and_audited(web):
+    cluster = web.node.cluster
+    web.put("secret", b"x")
+    for words in ("user add app --no-password", "user grant-role app root"):
+        cluster.strongroom(*words.split())
+    setup_users(cluster)
+    writer, reader, key = Web(web.node, "writer", "www"), Web(web.node, "reader", "rrr"), b"care/a"
+    upload = writer.blob("create", key=key)["upload"]
+    source = {"upload": upload, "size": MIB + 1}
+    for _ in range(2):
+        writer.blob("write", key=key, upload=upload, offset=MIB, data=b"z")
+    writer.blob("write", "other data", key=key, upload=upload, offset=MIB, data=b"y")
+    for offset in (1, -MIB, 32768 * MIB):
+        writer.blob("write", "invalid offset", key=key, upload=upload, offset=offset, data=b"y")
+    for size in (0, 1, MIB + 1):
+        writer.call("kv/put", "do not match", key=key, blob={**source, "size": size})
+    writer.blob("write", key=key, upload=upload, data=DATA[:MIB])
+    writer.call("kv/put", "do not match", key=key, blob={**source, "size": MIB + 2})
+    for caller, other in ((web, key), (writer, b"care/b")):
+        caller.blob("write", "another user or key", key=other, upload=upload, offset=2 * MIB, data=b"y")
+        caller.call("kv/put", "another user or key", key=other, blob=source)
+        caller.blob("abort", key=other, upload=upload)
+    first, again = (writer.call("kv/put", None, {"strongroom-request-id": "1" * 32}, key=key, blob=source) for _ in range(2))
+    writer.blob("write", "has ended", key=key, upload=upload, offset=2 * MIB, data=b"y")
+    assert first == again and reader.get("care/a") == DATA[:MIB] + b"z"
+    assert reader.get("secret") == reader.send("PUT", "blobs/care/a", DATA)[0] == 403
+    writer.call("kv/put", "permission denied", key=key, blob={"copy": b"secret"})
+    writer.call("kv/txn", success=[{"request_put": {"key": b"care/b", "blob": {"copy": key}}}],
+                failure=[{"request_put": {"key": b"care/b", "blob": {"copy": b"care/none"}}}])
+    assert {(entry["user"], entry["operation"]) for entry in search(cluster, "--key", "care/a", "--reads")} == {
+        ("reader", "blob.read"), ("writer", "txn")}
+
+
+def test_a_blob_has_no_index_entry(web):
+    web.node.cluster.strongroom("index", "create", "n", "--keys", "p/*", "--field", "n", "--unique")
+    for key in ("p/1", "p/2"):
+        web.call("kv/put", key=key.encode(), value=b'{"n": 1}')
+        web.put(key, b'{"n": 1}')
+    assert not web.node.cluster.strongroom("find", "n", "1", check=False).stdout
+
+
+def test_a_slow_download_keeps_its_version_in_bounded_memory(web):
+    data = DATA * 20
+    web.put("a", data)
+    with web.connect() as one, web.connect() as other:
+        for connection in (one, other):
+            connection.request("GET", "/v3/blobs/a")
+        finished, interrupted = one.getresponse(), other.getresponse()
+        web.compact()
+        web.put("a", b"new")
+        assert metric(web.node, "client_response_bytes") < 8 * MIB
+        assert finished.read() == data
+        web.compact()
+        with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+            interrupted.read()
+
+
+def test_space_returns(web):
+    data, cluster = DATA[:MIB] * 4, web.node.cluster
+    for key in "abc":
+        web.put(key, data)
+    web.call("kv/put", key=b"a")
+    web.call("kv/deleterange", key=b"b")
+    web.call("kv/put", key=b"c", ignore_value=True, lease=web.call("lease/grant", TTL=600, ID=1)["ID"])
+    web.call("lease/revoke", ID=1)
+    with web.connect() as connection:
+        before = cluster.revision()
+        connection.request("PUT", "/v3/blobs/d", data, {"Content-Length": str(len(data) + 1)})
+        wait_for(lambda: cluster.revision() == before + 5, "four chunks")
+    upload = web.blob("create", key=b"e", ttl=1)["upload"]
+    wait_for(lambda: "expired" in web.call("kv/put", "upload", key=b"e", blob={"upload": upload, "size": 1})["message"], "the expiry")
+
+    def used():
+        return int(web.call("maintenance/status")["dbSizeInUse"])
+
+    wait_for(lambda: used() > 16 * MIB, "a flush")
+    wait_for(lambda: web.compact() or used() < 3 * MIB, "the space")
+    assert web.get("d") == 404
+
+
+def test_an_upload_survives_the_loss_of_the_leader(tmp_path):
+    def parts():
+        yield DATA
+        wait_for(lambda: cluster.revision() > 2, "a chunk")
+        leader.kill()
+        yield DATA
+
+    with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
+        cluster.start()
+        leader = cluster.wait_leader()
+        Web(cluster.followers()[0]).put("a", parts())
+        leader.start()
+        cluster.wait_ready()
+        assert Web(leader).get("a") == 2 * DATA
+
+
+def test_a_blob_follows_its_new_subject_also_in_backups(deployment):
+    cluster = deployment.cluster
+    del cluster.nodes[1:]
+    start_with_subjects(cluster)
+    web = Web(cluster.nodes[0])
+    deployment.wait_backed_up()
+    first = web.put("person/1/a", DATA)
+    cluster.strongroom("blob", "move", "person/1/a", "person/2/a")
+    cluster.strongroom("blob", "copy", "person/2/a", "person/3/a")
+    revision = cluster.revision()
+    deployment.wait_backed_up()
+    for subject in ("person/1/", "person/3/"):
+        erase(cluster, subject)
+    wait_complete(web.node, 2)
+    keys = f"person/1/a?revision={first}", "person/2/a", f"person/3/a?revision={revision}"
+    cluster.strongroom("key", "rotate", "data")
+    cluster.wait_ready()
+    assert list(map(web.get, keys)) == [404, DATA, 404]
+    assert restore_new_cluster(deployment, "--at", str(revision)).returncode == 0
+    assert list(map(Web(deployment.start()).get, keys)) == [404, DATA, 404]
+
+
+def test_exports_and_etcd_snapshots_have_the_data(web, tmp_path):
+    cluster, command = web.node.cluster, Command(web.node.cluster)
+    (tmp_path / "data").write_bytes(DATA)
+    cluster.strongroom("txn", "put-blob", "a", tmp_path / "data", "put-blob", "b", "/dev/null", "put", "c", "plain")
+    before = records(web.node)
+    cluster.strongroom("export", "--file", tmp_path / "export")
+    lines = (tmp_path / "export").read_bytes().splitlines(True)
+    cluster.strongroom("txn", "move-blob", "a", "d", "del", "b", "del", "c")
+    for broken in (lines[:2], lines[:1] + lines[2:], lines[:2] + lines[4:]):
+        assert "incomplete" in command.fails(1, "import", "-", stdin=b"".join(broken))
+    assert "descriptor" in command.fails(1, "import", "-", stdin=b'{"key": "a", "value": "%s"}' % descriptor(DATA))
+    assert web.get("a") == 404
+    cluster.strongroom("import", tmp_path / "export")
+    cluster.etcdctl("snapshot", "save", str(tmp_path / "snapshot"))
+    web.node.kill()
+    shutil.rmtree(web.node.data_dir)
+    cli_json(cluster, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", web.node.config_path)
+    cluster.start()
+    assert records(web.node) == {**before, b"d": descriptor(DATA)} and list(map(web.get, "abd")) == [DATA, b"", DATA]
