@@ -12,7 +12,8 @@
 static const struct {
     const char *name;
     uint64_t ms;
-} units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
+} units[] = {{"y", SR_YEAR_MS}, {"d", 86400000}, {"h", 3600000},
+             {"m", 60000},      {"s", 1000},     {"ms", 1}};
 
 #define UNIT_COUNT (sizeof(units) / sizeof(units[0]))
 
@@ -22,7 +23,7 @@ bool sr_duration_parse(const char *text, uint64_t *ret_ms)
     uint64_t total = 0;
     for (size_t i = 0; i < UNIT_COUNT; i++) {
         size_t digits = strspn(at, "0123456789");
-        size_t letters = strspn(at + digits, "dhms");
+        size_t letters = strspn(at + digits, "ydhms");
         uint64_t ms = 0;
         if (digits == 0 || digits > 19 || letters != strlen(units[i].name) ||
             memcmp(at + digits, units[i].name, letters) != 0) {
@@ -43,7 +44,7 @@ const char *sr_duration_text(uint64_t ms, char out[SR_DURATION_CHARS])
     size_t used = 0;
     (void)snprintf(out, SR_DURATION_CHARS, "0");
     for (size_t i = 0; i < UNIT_COUNT; i++) {
-        if (ms >= units[i].ms) {
+        if (ms >= units[i].ms && (i > 0 || ms % SR_YEAR_MS == 0)) {
             used += (size_t)snprintf(out + used, SR_DURATION_CHARS - used, "%" PRIu64 "%s",
                                      ms / units[i].ms, units[i].name);
             ms %= units[i].ms;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Parses and formats durations such as "500ms", "35d", and "4h48m". The syntax is that of
- * Prometheus: integers with the units d, h, m, s, and ms, in this order. A day has 24 hours.
+ * Prometheus: integers with the units y, d, h, m, s, and ms, in this order. A day has 24 hours.
+ * A year has 365.25 days, so that a long period includes its leap days.
  */
 #ifndef SR_BASE_DURATION_H
 #define SR_BASE_DURATION_H
@@ -10,6 +11,7 @@
 #include <stdint.h>
 
 #define SR_DAY_MS         UINT64_C(86400000)
+#define SR_YEAR_MS        (SR_DAY_MS * 1461 / 4)
 #define SR_DURATION_CHARS 32
 
 /* Returns false if @text is not a duration, or overflows. Only "0" needs no unit. */

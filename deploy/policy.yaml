@@ -61,6 +61,11 @@ storage:
   history_retention: 30d
   # The number of revisions that are kept, instead of history_retention.
   history_retention_revisions: 0
+  # Keys whose versions no compaction removes (docs/operations/retention.md). At most 16 entries. Add
+  # new ones at the end: moving an entry counts as a weakening.
+  # retention:
+  #   - keys: person/*/ # a prefix, in which a star matches one segment
+  #     period: 8y # after a subject's last write, until `strongroom erase --due` lists it
   # Compress values of 128 bytes to 64 KiB with a dictionary (docs/operations/compression.md). At most 32
   # entries, of which the first that matches a key applies. Stored values stay readable after any change.
   # dictionaries:

@@ -1,7 +1,7 @@
 # The configuration of one Strongroom node. This file lists every key, with its default if it has one.
 # The settings of the entire cluster are in its policy: see policy.yaml.
 # `strongroomd --config FILE --check` reports errors by line and key. Paths must be absolute.
-# Durations have the units d, h, m, s, and ms, as in 500ms, 35d, or 4h48m. The file holds no secrets,
+# Durations have the units y, d, h, m, s, and ms, as in 500ms, 35d, or 4h48m. The file holds no secrets,
 # only their locations. Many keys can change without a restart: see docs/operations/reload.md.
 
 # The name of this node, which must be in cluster.members. Required.

@@ -266,6 +266,14 @@ enum sr_grpc_code {
     X(TOO_MANY_INDEXES, FAILED_PRECONDITION, "strongroom: a cluster has at most 64 indexes")       \
     X(FIND_INVALID, INVALID_ARGUMENT,                                                              \
       "strongroom: a lookup takes a value or bounds of at most 128 bytes, and no negative limit")  \
+    X(SUBJECT_HELD, FAILED_PRECONDITION, "strongroom: the subject is under a legal hold")          \
+    X(SUBJECT_NOT_HELD, FAILED_PRECONDITION, "strongroom: the subject is not under a legal hold")  \
+    X(SUBJECT_CHANGED, FAILED_PRECONDITION,                                                        \
+      "strongroom: the subject has been written since it was listed")                              \
+    X(TOO_MANY_HOLDS, FAILED_PRECONDITION,                                                         \
+      "strongroom: too many legal holds: release some, or shorten their reasons")                  \
+    X(HOLD_NAME, INVALID_ARGUMENT,                                                                 \
+      "strongroom: a hold or a purge takes a name of at most 4096 bytes, not a pattern")           \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Recognizes internal keys, under which the server stores versions of its own. No request can read,
- * count, watch, or change them. They contain no slash, so no key pattern matches them. Thread-safe.
+ * count, watch, or change them. Those with values contain no slash, so they have no subject.
+ * Thread-safe.
  */
 #ifndef SR_PROTO_INTERNAL_KEY_H
 #define SR_PROTO_INTERNAL_KEY_H

@@ -253,6 +253,14 @@
 #define SR_DICTIONARY_VALUE_BYTES_MAX ((size_t)64 * 1024)
 /* Pending actions other than erasures. At most one of them is a policy. */
 #define SR_PENDING_ACTIONS_MAX 16
+/* The patterns of storage.retention. */
+#define SR_RETENTION_RULES_MAX 16
+/* The same, with the removed ones whose history a legal hold or another pattern needs. */
+#define SR_RETAINED_PATTERNS_MAX 64
+/* All legal holds. Each takes about 30 bytes, and its subject, reason, and requester. */
+#define SR_HOLDS_BYTES_MAX ((size_t)256 * 1024)
+/* The subject of a legal hold, or the key of a purge. */
+#define SR_HOLD_NAME_BYTES_MAX 4096
 /* Revoked certificates that the cluster remembers. Beyond that, it forgets the oldest of the CA
  * that has the most. Each takes 8 bytes in every backup. */
 #define SR_REVOKED_MAX 16384

@@ -26,19 +26,29 @@ bool sr_subject_pattern_is_valid(const char *pattern)
            pattern[strlen(pattern) - 1] == '/';
 }
 
-bool sr_subject_patterns_overlap(const char *one, const char *other)
+static size_t segment_end(struct sr_bytes text, size_t at)
 {
-    while (*one != 0 && *other != 0) {
-        size_t size = strcspn(one, "/");
-        size_t other_size = strcspn(other, "/");
-        bool by_star = (*one == '*' && other_size > 0) || (*other == '*' && size > 0);
-        if (!by_star && (size != other_size || memcmp(one, other, size) != 0)) {
+    const uint8_t *slash = memchr(text.data + at, '/', text.size - at);
+    return slash != NULL ? (size_t)(slash - text.data) : text.size;
+}
+
+bool sr_key_patterns_overlap(struct sr_bytes one, struct sr_bytes other)
+{
+    for (size_t i = 0, k = 0; i < one.size && k < other.size; i++, k++) {
+        if ((one.data[i] == '*' && other.data[k] != '/') ||
+            (other.data[k] == '*' && one.data[i] != '/')) {
+            i = segment_end(one, i);
+            k = segment_end(other, k);
+        } else if (one.data[i] != other.data[k]) {
             return false;
         }
-        one += size + 1;
-        other += other_size + 1;
     }
     return true;
+}
+
+bool sr_subject_patterns_overlap(const char *one, const char *other)
+{
+    return sr_key_patterns_overlap(sr_bytes_of(one), sr_bytes_of(other));
 }
 
 size_t sr_subject_size(const char *pattern, struct sr_bytes key)

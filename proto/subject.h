@@ -19,6 +19,8 @@ bool sr_key_pattern_is_valid(const char *pattern);
 bool sr_subject_pattern_is_valid(const char *pattern);
 /* Whether one key can match both of these valid patterns. It would have two subjects. */
 bool sr_subject_patterns_overlap(const char *one, const char *other);
+/* The same for any key patterns or prefixes. */
+bool sr_key_patterns_overlap(struct sr_bytes one, struct sr_bytes other);
 /* The size of the subject of @key by the valid @pattern. 0: it does not match. */
 size_t sr_subject_size(const char *pattern, struct sr_bytes key);
 

@@ -13,7 +13,7 @@ add_executable(strongroom
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     encryption/issued.c encryption/renew.c
-    erasure/erase.c erasure/erase_list.c erasure/erase_print.c
+    erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c
     history/history.c
     index/find.c index/index.c
     kv/blob.c kv/export.c kv/export_subject.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c

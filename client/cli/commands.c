@@ -28,7 +28,7 @@ static const struct {
     {"Records",
      {kv_commands, find_commands, index_commands, history_commands, txn_commands, blob_commands,
       watch_commands, lease_commands, lock_commands, export_commands, import_commands,
-      erase_commands}},
+      erase_commands, hold_commands}},
     {"Security",
      {policy_commands, pending_commands, dictionary_commands, user_commands, role_commands,
       auth_commands, audit_commands, report_commands, keygen_commands, rotation_commands,

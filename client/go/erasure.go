@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// This file implements the calls of proto/erasure.proto that an application needs.
+// This file implements the calls of proto/erasure.proto that an application needs, and legal holds.
 
 package strongroom
 
@@ -25,6 +25,7 @@ const (
 type Erasure struct {
 	State ErasureState
 	Due   time.Time // when the grace period ends; zero unless it is hidden
+	Held  bool      // a legal hold blocks it
 }
 
 // Erase hides a subject, such as "person/4711/", at once. After the cluster's grace period, its records are deleted
@@ -38,7 +39,7 @@ func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, er
 		return Erasure{State: ErasureDestroying}, nil
 	}
 	hidden, err := response.bytes[3][0].decode()
-	return Erasure{ErasureHidden, hidden.time(7)}, err
+	return Erasure{ErasureHidden, hidden.time(7), false}, err
 }
 
 // CancelErasure makes a hidden subject visible again.
@@ -50,5 +51,18 @@ func (c *Client) CancelErasure(ctx context.Context, subject, reason string) erro
 // Erasure returns the state of a subject's last erasure.
 func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
 	response, err := c.callWithKeys(ctx, methodErasureQuery, message{}.text(1, subject))
-	return Erasure{ErasureState(response.numbers[2]), response.time(3)}, clientv3.ContextError(ctx, err)
+	return Erasure{ErasureState(response.numbers[2]), response.time(3), response.numbers[5] != 0}, clientv3.ContextError(ctx, err)
+}
+
+// Hold places a legal hold on a subject, which blocks or cancels its erasure, and retains its history. It is for
+// administrators.
+func (c *Client) Hold(ctx context.Context, subject, reason string) error {
+	_, err := c.callWithKeys(ctx, methodHold, message{}.text(1, subject).text(2, reason))
+	return clientv3.ContextError(ctx, err)
+}
+
+// ReleaseHold requests the end of a hold. It returns the ID of the pending action, or 0 if the hold has ended.
+func (c *Client) ReleaseHold(ctx context.Context, subject, reason string) (uint64, error) {
+	response, err := c.callWithKeys(ctx, methodReleaseHold, message{}.text(1, subject).text(2, reason))
+	return response.numbers[3], clientv3.ContextError(ctx, err)
 }

@@ -39,6 +39,12 @@ func (c *Client) RevisionAt(ctx context.Context, at time.Time) (int64, error) {
 	return int64(response.numbers[2]), clientv3.ContextError(ctx, err)
 }
 
+// WithRetained returns a context in which Get accepts a compacted revision for keys with a retention or a legal hold.
+// GetAt and List use it.
+func WithRetained(ctx context.Context) context.Context {
+	return withMetadata(ctx, "strongroom-retained", "true")
+}
+
 // GetAt is like Get, for the records as they were at a time.
 func (c *Client) GetAt(ctx context.Context, key string, at time.Time,
 	options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -46,7 +52,7 @@ func (c *Client) GetAt(ctx context.Context, key string, at time.Time,
 	if err != nil {
 		return nil, err
 	}
-	return c.Get(ctx, key, append([]clientv3.OpOption{clientv3.WithRev(revision)}, options...)...)
+	return c.Get(WithRetained(ctx), key, append([]clientv3.OpOption{clientv3.WithRev(revision)}, options...)...)
 }
 
 // History yields the retained changes of each key, newest first. It ends after an error. The options are WithPrefix,

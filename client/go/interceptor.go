@@ -259,7 +259,7 @@ func isWrite(method string, request any) bool {
 	case *pb.TxnRequest:
 		return txnWrites(request)
 	}
-	return method == methodErase || method == methodErasureCancel
+	return method == methodErase || method == methodErasureCancel || method == methodHold || method == methodReleaseHold
 }
 
 func txnWrites(txn *pb.TxnRequest) bool {

@@ -25,7 +25,7 @@ var ErrErased = errors.New("strongroom: an erasure changed the records during th
 // List yields the records with prefix, in key order and at one revision (0: the newest). It
 // ends after an error. Unlike Get, it reads about 1 MiB at a time, so the range may be larger than a node's memory.
 func (c *Client) List(ctx context.Context, prefix string, revision int64) iter.Seq2[*mvccpb.KeyValue, error] {
-	ctx = withMetadata(ctx, "strongroom-page-bytes", pageBytes)
+	ctx = withMetadata(WithRetained(ctx), "strongroom-page-bytes", pageBytes)
 	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
 		from, revision, left := cmp.Or(prefix, "\x00"), revision, int64(-1)

@@ -20,6 +20,8 @@ const (
 	methodErase         = "/strongroom.v1.Erasure/Erase"
 	methodErasureCancel = "/strongroom.v1.Erasure/Cancel"
 	methodErasureQuery  = "/strongroom.v1.Erasure/Query"
+	methodHold          = "/strongroom.v1.Policy/Hold"
+	methodReleaseHold   = "/strongroom.v1.Policy/ReleaseHold"
 )
 
 // message is an encoded protobuf message.

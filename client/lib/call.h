@@ -43,11 +43,12 @@ enum call_trait {
     CALL_LONG = 1 << 6,         /* a slow response does not indicate an unhealthy node */
     CALL_RAW = 1 << 7,          /* packed by the application */
     CALL_LOGIN = 1 << 8,
-    CALL_PROBE = 1 << 9,    /* bound to one node and never retried */
-    CALL_URGENT = 1 << 10,  /* bypasses the queue and does not wait for a login */
-    CALL_STALE = 1 << 11,   /* a serializable read */
-    CALL_PAGED = 1 << 12,   /* a Range whose response the server limits by bytes */
-    CALL_CANCELS = 1 << 13, /* it cancels its request ID, and is not executed */
+    CALL_PROBE = 1 << 9,     /* bound to one node and never retried */
+    CALL_URGENT = 1 << 10,   /* bypasses the queue and does not wait for a login */
+    CALL_STALE = 1 << 11,    /* a serializable read */
+    CALL_PAGED = 1 << 12,    /* a Range whose response the server limits by bytes */
+    CALL_CANCELS = 1 << 13,  /* it cancels its request ID, and is not executed */
+    CALL_RETAINED = 1 << 14, /* a Range that may read retained history below the compact revision */
 
     CALL_READ = CALL_REPEATABLE | CALL_NEEDS_LEADER,
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,

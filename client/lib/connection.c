@@ -372,7 +372,7 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     char tag[HEX_BYTES];
     char caller[3][BASE64_BYTES];
     size_t count = 6;
-    nghttp2_nv headers[14] = {
+    nghttp2_nv headers[15] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
         header(":path", call->method.path, 0),
@@ -396,6 +396,9 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
         headers[count++] = header("strongroom-request-cancel", "true", constant);
     } else if (call_has(call, CALL_PAGED)) {
         headers[count++] = header("strongroom-page-bytes", PAGE_BYTES, constant);
+    }
+    if (call_has(call, CALL_RETAINED)) {
+        headers[count++] = header("strongroom-retained", "true", constant);
     }
     count += call_has(call, CALL_PROBE) ? 0 : add_caller(call, headers + count, caller);
     return nghttp2_submit_request(endpoint->connection.session, NULL, headers, count,

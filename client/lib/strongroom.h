@@ -465,11 +465,28 @@ enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
                                              struct strongroom_bytes subject, const char *reason,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret);
-/* Queries the last erasure of @subject. Result: erasure (only state and due_ms), revision. */
+/* Queries the last erasure of @subject. Result: erasure (only state, due_ms, and is_held),
+ * revision. */
 enum strongroom_code strongroom_erase_query(struct strongroom *client,
                                             struct strongroom_bytes subject,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
+
+/* Places a legal hold on @subject, which blocks its erasure, cancels a pending one, and retains its
+ * history. For administrators.
+ * - Options: repeat.
+ * - Result: revision. */
+enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroom_bytes subject,
+                                     const char *reason, const struct strongroom_options *options,
+                                     const struct strongroom_result **ret);
+/* Requests the end of the hold, which waits for the grace period or a second administrator.
+ * STRONGROOM_REJECTED: there is no hold.
+ * - Options: repeat.
+ * - Result: number (the ID of the pending action; 0: the hold has ended), revision. */
+enum strongroom_code strongroom_hold_release(struct strongroom *client,
+                                             struct strongroom_bytes subject, const char *reason,
+                                             const struct strongroom_options *options,
+                                             const struct strongroom_result **ret);
 
 /* ---- The cluster ---- */
 

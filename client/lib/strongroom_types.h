@@ -204,6 +204,7 @@ struct strongroom_erasure {
     uint64_t time_ms; /* when it was hidden or deleted */
     uint64_t due_ms;  /* when its grace period ends */
     uint64_t records; /* that were hidden or deleted */
+    bool is_held;     /* a legal hold blocks it */
 };
 
 /* The result of a call. Each function documents the fields that it sets; the others are zero. The

@@ -52,6 +52,7 @@ nav:
           - Encryption keys: docs/operations/keys.md
           - Audit log: docs/operations/audit.md
           - Erasure: docs/operations/erasure.md
+          - Retention and legal holds: docs/operations/retention.md
       - Maintenance runbooks:
           - Change the policy: docs/operations/policy.md
           - Compress small records: docs/operations/compression.md

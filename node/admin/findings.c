@@ -249,9 +249,11 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
         char id[NAME_BYTES];
         (void)snprintf(id, sizeof(id), "%" PRIu64, state->pending[i]->id);
         sr_findings_add(findings, &action_pending, id, "pending action %s will %s", id,
-                        state->pending[i]->n_clusters > 0       ? "delete data of another cluster"
-                        : state->pending[i]->drop_index[0] != 0 ? "drop a unique index"
-                                                                : "weaken the policy");
+                        state->pending[i]->n_clusters > 0         ? "delete data of another cluster"
+                        : state->pending[i]->drop_index[0] != 0   ? "drop a unique index"
+                        : state->pending[i]->release_hold != NULL ? "release a legal hold"
+                        : state->pending[i]->purge != NULL        ? "purge the history of a record"
+                                                                  : "weaken the policy");
     }
 }
 

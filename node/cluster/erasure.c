@@ -20,9 +20,11 @@
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_pages.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/policy/policy_state.h"
 
 #define CHANGE_TIMEOUT_MS 5000
 /* Rounds between two warnings. */
@@ -163,6 +165,8 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
                                      uint32_t end)
 {
     static char reason[] = "the grace period has expired";
+    static char held[] = "the subject is under a legal hold";
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
     const struct sr_hidden_subject *due[EXPIRY_BATCH];
     Strongroom__ErasureErase requests[EXPIRY_BATCH];
     Strongroom__ErasureChange changes[EXPIRY_BATCH];
@@ -181,6 +185,11 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         requests[count].reason = reason;
         requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
         changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
+        /* A restore takes the holds and the hidden subjects from different times. */
+        if (sr_hold_of(policy, due[count]->prefix) != NULL) {
+            requests[count].reason = held;
+            changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
+        }
         count++;
     }
     enum sr_api_error error = count > 0 ? propose_all(node, changes, count) : SR_API_NONE;

@@ -65,6 +65,7 @@ struct sr_call {
     bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
     bool cancels_request; /* metadata strongroom-request-cancel; implies has_request_id */
+    bool reads_retained;  /* metadata strongroom-retained */
     uint64_t cluster_id;  /* metadata strongroom-cluster-id; 0: any */
     uint64_t page_bytes;  /* metadata strongroom-page-bytes; 0: no limit */
     uint8_t request_id[16];

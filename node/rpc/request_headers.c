@@ -160,6 +160,11 @@ static void parse_page_bytes(struct rpc_call *call, struct sr_bytes value)
     call->call.page_bytes = parse_number(call, value);
 }
 
+static void parse_retained(struct rpc_call *call, struct sr_bytes value)
+{
+    call->call.reads_retained = sr_bytes_equal(value, sr_bytes_of("true"));
+}
+
 static bool attribute(struct rpc_call *call, enum sr_attribution_field field, struct sr_bytes value)
 {
     bool is_valid = sr_attribution_add(&call->attribution, field, value);
@@ -240,6 +245,7 @@ static const struct known_header {
     {"strongroom-request-cancel", parse_request_cancel, true},
     {"strongroom-cluster-id", parse_cluster_id, true},
     {"strongroom-page-bytes", parse_page_bytes, true},
+    {"strongroom-retained", parse_retained, true},
 };
 
 /* Accepts the prefix that etcd's gateway uses for metadata. */

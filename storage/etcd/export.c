@@ -17,6 +17,7 @@
 #include "storage/etcd/pair.h"
 #include "storage/etcd/users.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 
 struct export
@@ -45,6 +46,10 @@ static void close_view(struct export *export)
 static int add_version(struct export *export, struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    if (sr_purge_marker_keys(version->key, &end, &(struct sr_interval){0})) {
+        return SR_OK;
+    }
     if (export->view == NULL) {
         SR_TRY(sr_view_open(export->store, &export->view, err));
     }
@@ -270,6 +275,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
                       ? sr_snapshot_reader_open_backup(store, 0, &export.reader, err)
                       : sr_err_set(err, SR_CRYPTO, "SHA-256 failed"),
                   err, "export to etcd");
+    sr_snapshot_reader_omit_retained(export.reader);
     SR_TRY_PREFIX(write_file(&export, err), err, "export to etcd");
     return SR_OK;
 }

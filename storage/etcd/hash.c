@@ -130,6 +130,7 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     SR_AUTO(hasher_close) struct hasher hasher = {.store = store, .result = ret};
     struct sr_snapshot_chunk chunk = {0};
     SR_TRY(sr_snapshot_reader_open_backup(store, 0, &reader, err));
+    sr_snapshot_reader_omit_retained(reader);
     while (!chunk.last) {
         if (atomic_load(stopping)) {
             return sr_err_set(err, SR_CLOSED, "canceled");

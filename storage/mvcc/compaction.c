@@ -15,16 +15,22 @@
  * Because of this order, a key never has more than one older version left. A tombstone exactly at C
  * is kept, because a reader at C must see the deletion and its revision. The next compaction starts
  * again with the events at C and removes it.
+ *
+ * The walk passes over the events of retained keys once (history/retention.h). A purge marker
+ * removes those versions through the index. Only the end of a retention or hold makes the walk
+ * start again further back.
  */
 #include "base/alloc.h"
 #include "base/check.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/store_internal.h"
 
 /* Events are read in groups, so that no cursor is open on the log table while it is changed. */
 #define GROUP_EVENTS 128
-/* A batch ends after this many links of long keys, because each changes a random page. */
-#define BATCH_LINKS 2048
+/* A batch ends after this many links of long keys and purged versions, because each changes a
+ * random page. */
+#define BATCH_SCATTERED 2048
 
 struct event {
     int64_t revision;
@@ -37,10 +43,12 @@ struct batch {
     MDB_txn *txn;
     MDB_cursor *idx;
     MDB_cursor *log;
+    const Strongroom__V1__PolicyState *policy;
+    struct sr_buf name; /* of the current event, if the policy retains any key */
     int64_t target;
     int64_t limit; /* last revision to process */
     struct event *events;
-    size_t links; /* of the tombstones that were removed */
+    size_t scattered; /* removals that count toward BATCH_SCATTERED */
 };
 
 bool sr_compaction_is_pending(const struct sr_compaction *compaction)
@@ -64,6 +72,21 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
         compaction->cursor_sub = 0;
     }
     compaction->target = target;
+}
+
+int64_t sr_compaction_reached(const struct sr_compaction *compaction)
+{
+    int64_t last = compaction->cursor_rev - (compaction->cursor_sub == 0);
+    return last > compaction->rewound_from ? last : compaction->rewound_from;
+}
+
+void sr_compaction_rewind(struct sr_compaction *compaction, int64_t revision)
+{
+    if (revision < compaction->target && revision <= compaction->cursor_rev) {
+        compaction->rewound_from = sr_compaction_reached(compaction);
+        compaction->cursor_rev = revision > 0 ? revision : 0;
+        compaction->cursor_sub = 0;
+    }
 }
 
 static int corrupt(int64_t revision, const char *what, struct sr_err *err)
@@ -213,13 +236,13 @@ static int remove_tombstone(struct batch *batch, const struct event *event,
 
     SR_TRY(remove_version(batch, event->key.encrypted_name_size, version, err));
     SR_TRY(sr_links_prune(&store->lmdb, &store->decryptor, batch->idx, sr_buf_bytes(&links), err));
-    batch->links += links.size / SR_LINK_BYTES;
+    batch->scattered += links.size / SR_LINK_BYTES;
     return SR_OK;
 }
 
-/* Sets *ret to whether the index has a newer version of the event's key, at or below the target.
+/* Sets *ret to whether the index has a newer version of the event's key, at or below @target.
  * The idx cursor must be at the event's version, and stays there. */
-static int is_superseded(struct batch *batch, const struct event *event, bool *ret,
+static int is_superseded(struct batch *batch, const struct event *event, int64_t target, bool *ret,
                          struct sr_err *err)
 {
     struct sr_version newer;
@@ -232,7 +255,7 @@ static int is_superseded(struct batch *batch, const struct event *event, bool *r
         status =
             sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &newer, err);
         SR_TRY(status);
-        *ret = newer.mod_revision > event->revision && newer.mod_revision <= batch->target;
+        *ret = newer.mod_revision > event->revision && newer.mod_revision <= target;
         status = 0;
     }
     if (status == 0 || status == MDB_NOTFOUND) {
@@ -241,16 +264,117 @@ static int is_superseded(struct batch *batch, const struct event *event, bool *r
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "compaction: read index", err);
 }
 
+/* Moves the idx cursor to the oldest version of @name. SR_NOT_FOUND: there is none. */
+static int find_oldest(struct batch *batch, struct sr_idx_key *name, struct sr_version *ret,
+                       struct sr_err *err)
+{
+    sr_idx_key_set_last(name);
+    MDB_val key = sr_idx_key_val(name);
+    MDB_val encrypted;
+    int code = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_SET_RANGE);
+    if (code == 0 || code == MDB_NOTFOUND) {
+        code = mdb_cursor_get(batch->idx, &key, &encrypted, code == 0 ? MDB_PREV : MDB_LAST);
+    }
+    if (code == MDB_NOTFOUND || (code == 0 && !sr_idx_key_same(name, &key))) {
+        return SR_NOT_FOUND;
+    }
+    return code == 0 ? sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted,
+                                            ret, err)
+                     : sr_lmdb_failed(code, "compaction: read index", err);
+}
+
+/* Compacts @key to @revision, the oldest version first. SR_AGAIN: the batch is full. */
+static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision, struct sr_err *err)
+{
+    struct event event = {0};
+    event.key.encrypted_name_size =
+        sr_name_encrypt(batch->store->lmdb.codec, key.data, key.size, event.key.bytes);
+    for (; batch->scattered < BATCH_SCATTERED; batch->scattered++) {
+        struct sr_version oldest = {0};
+        int status = find_oldest(batch, &event.key, &oldest, err);
+        if (status != SR_OK) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
+        event.revision = oldest.mod_revision;
+        bool is_obsolete = event.revision <= revision && event.revision < batch->target;
+        if (!oldest.tombstone) {
+            SR_TRY(is_superseded(batch, &event, revision, &is_obsolete, err));
+        }
+        if (!is_obsolete) {
+            return SR_OK;
+        }
+        SR_TRY(oldest.tombstone
+                   ? remove_tombstone(batch, &event, &oldest, err)
+                   : remove_version(batch, event.key.encrypted_name_size, &oldest, err));
+    }
+    return SR_AGAIN;
+}
+
+SR_DEFINE_AUTO_PTR(sr_view_free, struct sr_view *);
+
+/* Carries out the current event, at @revision, if it is a purge marker. SR_AGAIN: the batch is
+ * full. */
+static int purge(struct batch *batch, int64_t revision, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    SR_AUTO_PTR(sr_view_free) struct sr_view *view = NULL; /* in addition to those of clients */
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    struct sr_interval keys;
+    if (!sr_purge_marker_keys(sr_buf_bytes(&batch->name), &end, &keys)) {
+        return SR_OK;
+    }
+    SR_TRY(sr_view_new(batch->store, &view, err));
+    SR_TRY(sr_view_begin(view, false, err));
+    view->shows_hidden = true;
+    SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
+    sr_scan_include_deleted(scan);
+    struct sr_bytes key;
+    struct sr_version version;
+    int status;
+    while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
+        SR_TRY(purge_key(batch, key, revision, err));
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Sets batch->name. */
+static int decrypt_name(struct batch *batch, struct event *event, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf links = {0};
+    if (sr_name_is_grouped(batch->store->lmdb.codec, event->key.bytes)) {
+        struct sr_version version = {0};
+        SR_TRY(find_version(batch, event, &version, err));
+        SR_TRY(sr_record_links(batch->log, &version, &links, err));
+    }
+    return sr_name_decrypt(batch->store->lmdb.codec, sr_buf_bytes(&links),
+                           (struct sr_bytes){event->key.bytes, event->key.encrypted_name_size},
+                           &batch->name, err);
+}
+
+/* SR_AGAIN: the batch is full, and the next one must repeat @event. */
 static int compact_event(struct batch *batch, struct event *event, struct sr_err *err)
 {
     struct sr_version version = {0};
     bool is_obsolete = false;
+    int64_t target = batch->target;
+    if (batch->scattered >= BATCH_SCATTERED) {
+        return SR_AGAIN;
+    }
+    if (sr_retains_any(batch->policy)) {
+        SR_TRY(decrypt_name(batch, event, err));
+        SR_TRY(purge(batch, event->revision, err));
+        int64_t from = sr_retained_from(batch->policy, sr_buf_bytes(&batch->name));
+        target = from < target ? from : target;
+    }
+    if (event->revision > target) {
+        return SR_OK;
+    }
     SR_TRY(find_version(batch, event, &version, err));
 
     if (version.tombstone) {
         is_obsolete = event->revision < batch->target;
     } else {
-        SR_TRY(is_superseded(batch, event, &is_obsolete, err));
+        SR_TRY(is_superseded(batch, event, target, &is_obsolete, err));
     }
     SR_TRY(remove_older(batch, event, err));
     if (!is_obsolete) {
@@ -266,22 +390,17 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
 {
     size_t done = 0;
 
-    while (done < events_max && batch->links < BATCH_LINKS) {
+    while (done < events_max) {
         size_t want = events_max - done < GROUP_EVENTS ? events_max - done : GROUP_EVENTS;
         size_t count = 0;
         SR_TRY(
             read_group(batch, compaction->cursor_rev, compaction->cursor_sub, want, &count, err));
         for (size_t i = 0; i < count; i++) {
             SR_TRY(compact_event(batch, &batch->events[i], err));
-            if (batch->links >= BATCH_LINKS) {
-                want = count = i + 1;
-            }
+            compaction->cursor_rev = batch->events[i].revision;
+            compaction->cursor_sub = batch->events[i].sub + 1;
         }
-        if (count > 0) {
-            compaction->cursor_rev = batch->events[count - 1].revision;
-            compaction->cursor_sub = batch->events[count - 1].sub + 1;
-            done += count;
-        }
+        done += count;
         if (count < want) {
             compaction->cursor_rev = batch->limit + 1;
             compaction->cursor_sub = 0;
@@ -292,9 +411,11 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
 }
 
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
-                       int64_t limit, size_t events_max, struct sr_err *err)
+                       const Strongroom__V1__PolicyState *policy, int64_t limit, size_t events_max,
+                       struct sr_err *err)
 {
-    struct batch batch = {.store = store, .txn = txn, .target = compaction->target, .limit = limit};
+    struct batch batch = {
+        .store = store, .txn = txn, .policy = policy, .target = compaction->target, .limit = limit};
     int status;
 
     /* No pin is held, and new views know the target. */
@@ -308,6 +429,9 @@ int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compactio
     if (status == 0) {
         batch.events = sr_calloc(GROUP_EVENTS, sizeof(*batch.events));
         status = compact_events(&batch, compaction, events_max, err);
+        status = status == SR_AGAIN ? SR_OK : status;
+        compaction->batches++;
+        sr_buf_wipe(&batch.name);
         sr_free(batch.events);
     } else {
         status = sr_lmdb_failed(status, "compaction", err);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/huge.h"
 #include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
@@ -68,6 +69,11 @@ static int put_log(struct flush *flush, struct sr_err *err)
     return SR_OK;
 }
 
+static const Strongroom__V1__PolicyState *policy_in(struct sr_system_record *const *records)
+{
+    return records[SR_SYSTEM_POLICY] != NULL ? records[SR_SYSTEM_POLICY]->message : NULL;
+}
+
 static int fill(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
@@ -90,6 +96,10 @@ static int fill(struct flush *flush, struct sr_err *err)
         SR_TRY(sr_system_records_write(store, flush->txn, flush->memtable->system_records, err));
     }
     SR_TRY(sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err));
+    const Strongroom__V1__PolicyState *policy = policy_in(
+        flush->memtable != NULL ? flush->memtable->system_records : store->durable_records);
+    sr_compaction_rewind(&flush->compaction,
+                         sr_released_from(policy_in(store->durable_records), policy));
     sr_compaction_set_target(&flush->compaction, flush->state.compact_revision);
     flush->limit = sr_pin_limit(store, flush->compaction.target);
     /* Compaction uses the index to find older versions. So the index must have all events up to the
@@ -98,7 +108,7 @@ static int fill(struct flush *flush, struct sr_err *err)
         sr_compaction_has_work(&flush->compaction, flush->limit) &&
         flush->index_buffer.indexed >= flush->limit) {
         atomic_store(&store->compacting_to, flush->compaction.target);
-        SR_TRY(sr_compaction_step(store, flush->txn, &flush->compaction, flush->limit,
+        SR_TRY(sr_compaction_step(store, flush->txn, &flush->compaction, policy, flush->limit,
                                   flush->events_max, err));
     }
     if (store->incoming.size > 0) {

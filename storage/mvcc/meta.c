@@ -6,7 +6,8 @@
  *    applied index u64, revision u64, compact revision u64, hash 32,
  *    compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
  *    term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
- *    timeline (timeline.h), table digests (table_digest.h): key 16, a sum u64 for each table
+ *    timeline (timeline.h), compaction: rewound from u64, batches u64,
+ *    table digests (table_digest.h): key 16, a sum u64 for each table
  */
 #include <string.h>
 
@@ -15,7 +16,7 @@
 #include "storage/mvcc/store_internal.h"
 
 _Static_assert(SR_STATE_BYTES == 8 + 8 + 8 + 32 + 8 + 8 + 4 + 8 + 8 + 8 + 2 +
-                                     SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES,
+                                     SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES + 8 + 8,
                "layout");
 
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction)
@@ -44,6 +45,8 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     memset(out + 102, 0, SR_CONFIGURATION_BYTES_MAX);
     memcpy(out + 102, state->configuration, state->configuration_size);
     sr_timeline_pack(&state->timeline, out + 102 + SR_CONFIGURATION_BYTES_MAX);
+    sr_put_u64(out + SR_STATE_BYTES - 16, (uint64_t)compaction->rewound_from);
+    sr_put_u64(out + SR_STATE_BYTES - 8, compaction->batches);
 }
 
 static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_state,
@@ -62,6 +65,8 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
         .target = (int64_t)sr_get_u64(in + 56),
         .cursor_rev = (int64_t)sr_get_u64(in + 64),
         .cursor_sub = sr_get_u32(in + 72),
+        .rewound_from = (int64_t)sr_get_u64(in + SR_STATE_BYTES - 16),
+        .batches = sr_get_u64(in + SR_STATE_BYTES - 8),
     };
     int64_t indexed = (int64_t)sr_get_u64(in + 76);
 

@@ -291,7 +291,8 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
     int status;
 
     sr_check(sr_view_is_open(view) || view->open_status != SR_OK);
-    sr_check(revision >= view->state.compact_revision); /* earlier versions may be gone */
+    /* Earlier versions may be gone, unless they are retained. */
+    sr_check(revision >= view->state.compact_revision || view != view->store->writer);
     if (after != NULL && sr_bytes_compare(*after, begin) >= 0) {
         begin = *after;
         above = true;

@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/siphash.h"
 #include "storage/mvcc/audit/audit_index.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lmdb/event_reader.h"
@@ -36,18 +35,6 @@ struct batch {
     struct sr_buf
         events; /* positions of the events in the checked pages, SR_LOG_EVENT_BYTES each */
 };
-
-/* Identifies the position of compaction. The hash key is not secret. */
-static uint64_t hash_of(const struct sr_compaction *compaction)
-{
-    static const uint8_t key[SR_SIPHASH_KEY_BYTES] = {0};
-    uint8_t bytes[20];
-
-    sr_put_u64(bytes, (uint64_t)compaction->target);
-    sr_put_u64(bytes + 8, (uint64_t)compaction->cursor_rev);
-    sr_put_u32(bytes + 16, compaction->cursor_sub);
-    return sr_siphash(key, (struct sr_bytes){bytes, sizeof(bytes)});
-}
 
 /* The hash of @version if this pass compares sums and the version is at most at @revision, or 0. */
 static uint64_t digest_of(const struct batch *batch, const struct sr_version *version,
@@ -228,7 +215,7 @@ static int load_state(struct batch *batch, struct sr_err *err)
                          &batch->digests, err));
     batch->audit = state.audit;
     batch->indexed = indexed;
-    uint64_t now = hash_of(&compaction);
+    uint64_t now = compaction.batches;
     if (scrub->table == 0 && scrub->key_size == 0) {
         *scrub = (struct sr_scrub){.revision = state.revision,
                                    .indexed = indexed,

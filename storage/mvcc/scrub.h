@@ -25,7 +25,7 @@ struct sr_scrub {
     uint64_t done_bytes;
     int64_t revision;    /* at the start of the pass; later records are left for the next */
     int64_t indexed;     /* index and log are compared up to this revision; 0: not at all */
-    uint64_t compaction; /* hash of its position at the start of the pass */
+    uint64_t compaction; /* the number of its batches at the start of the pass */
     uint64_t balance;    /* of the hashes of versions; 0 at the end of a pass */
 };
 

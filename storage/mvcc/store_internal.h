@@ -19,6 +19,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "proto/policy.pb-c.h"
 #include "storage/erasure/subject_cipher.h"
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/erasure/subject_file.h"
@@ -39,6 +40,8 @@ struct sr_compaction {
     int64_t target;     /* remove versions that are replaced at this revision; -1: none yet */
     int64_t cursor_rev; /* the next event to process; above target: done */
     uint32_t cursor_sub;
+    int64_t rewound_from; /* the last revision that it had processed before any rewind */
+    uint64_t batches; /* so far; a batch can remove versions without changing the other fields */
 };
 
 /* While a pin is held, nothing is removed from LMDB (pin.c). It is embedded in its owner. */
@@ -165,7 +168,7 @@ void sr_apply_context_free(struct sr_apply_context *apply_context); /* at close;
 /* ---- inside the core ---- */
 
 /* meta.c: sr_state and sr_compaction as value "state" of `meta`. */
-#define SR_STATE_BYTES (102 + SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES)
+#define SR_STATE_BYTES (118 + SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES)
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction);
 void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
                    const struct sr_compaction *compaction, int64_t indexed);
@@ -260,9 +263,14 @@ bool sr_compaction_is_pending(const struct sr_compaction *compaction);
 bool sr_compaction_has_work(const struct sr_compaction *compaction, int64_t limit);
 /* Set the target to @target, if that is later than the current one. */
 void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target);
+/* Returns the last revision of which it has processed an event, also before a rewind. */
+int64_t sr_compaction_reached(const struct sr_compaction *compaction);
+/* Makes the compaction process the events from @revision on again, if it has passed them. */
+void sr_compaction_rewind(struct sr_compaction *compaction, int64_t revision);
 /* Process at most @events_max events up to @limit, which is the target or less. @compaction is
  * advanced. */
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
-                       int64_t limit, size_t events_max, struct sr_err *err);
+                       const Strongroom__V1__PolicyState *policy, int64_t limit, size_t events_max,
+                       struct sr_err *err);
 
 #endif

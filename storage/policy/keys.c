@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "base/duration.h"
 #include "proto/subject.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/policy/policy.h"
@@ -102,6 +103,13 @@ static const struct sr_config_key dictionary_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_retention_rule
+static const struct sr_config_key retention_keys[] = {
+    TEXT("keys", keys, .check = key_pattern, REQUIRED, LOWER),
+    DURATION("period", period_ms, SECOND, 200 * SR_YEAR_MS, 0, REQUIRED, LOWER),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
@@ -123,6 +131,7 @@ static const struct sr_config_key policy_keys[] = {
     NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0, LOWER, ZERO_UNLIMITED),
     DURATION("storage.history_retention", storage.history_retention_ms, 0, 366 * DAY, 30 * DAY, LOWER, ZERO_UNLIMITED),
     NUMBER("storage.history_retention_revisions", storage.history_retention_revisions, 0, UINT64_C(1000000000000), 0, LOWER, ZERO_UNLIMITED),
+    LIST("storage.retention", storage.retention, OF_STRUCT(sr_retention_rule, retention_keys), 0, SR_RETENTION_RULES_MAX, LOWER),
     LIST("storage.dictionaries", storage.dictionaries, OF_STRUCT(sr_dictionary_rule, dictionary_keys), 0, SR_DICTIONARY_RULES_MAX, UNLESS_REMOVED),
 
     BOOLEAN("audit.enabled", audit.enabled, LOWER),

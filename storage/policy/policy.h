@@ -20,6 +20,12 @@ struct sr_dictionary_rule {
     unsigned version;
 };
 
+/* Exempts some keys from compaction. */
+struct sr_retention_rule {
+    char *keys;         /* a pattern */
+    uint64_t period_ms; /* from a subject's last write until it is due for erasure */
+};
+
 struct sr_policy {
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
@@ -49,6 +55,8 @@ struct sr_policy {
         uint64_t history_retention_revisions;    /* 0: no limit; only one of the two is set */
         struct sr_dictionary_rule *dictionaries; /* the first match applies */
         unsigned dictionaries_count;
+        struct sr_retention_rule *retention;
+        unsigned retention_count;
     } storage;
     struct {
         bool required;                    /* authentication is always on (decision 0083) */

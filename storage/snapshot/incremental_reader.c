@@ -51,9 +51,7 @@ struct sr_incremental_reader {
  * last event that it has processed. */
 static bool is_complete_after(const struct sr_compaction *compaction, int64_t since)
 {
-    int64_t last_processed = compaction->cursor_rev - (compaction->cursor_sub == 0);
-
-    return compaction->target - 1 <= since || last_processed <= since;
+    return compaction->target - 1 <= since || sr_compaction_reached(compaction) <= since;
 }
 
 /* Pruned entries are omitted. A restore then reports that entries are missing. */

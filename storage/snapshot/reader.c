@@ -13,7 +13,9 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "proto/shared.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
@@ -31,6 +33,7 @@ struct sr_snapshot_reader {
     bool is_backup;                      /* omit cluster-local data */
     uint64_t cluster_id;
     bool compacted; /* LMDB no longer has any version that is superseded at the point */
+    const Strongroom__V1__PolicyState *policy; /* at the point; shared, or NULL */
     struct sr_buf header;
     struct sr_state state;
     uint64_t request_first;
@@ -87,6 +90,8 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
             {system_records.packed[id].data, system_records.packed[id].size},
             {system_records.secret[id].data, system_records.secret[id].size}};
     }
+    reader->policy = sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
+                                      header.system_records[SR_SYSTEM_POLICY].packed);
     sr_snapshot_header_pack(&header, &reader->header);
     return sr_snapshot_id(sr_buf_bytes(&reader->header), reader->info.id, err);
 }
@@ -170,7 +175,15 @@ void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
     sr_buf_wipe(&reader->chunk);
     sr_buf_wipe(&reader->header);
     sr_buf_close(&reader->leases);
+    sr_shared_unref(reader->policy);
     sr_free(reader);
+}
+
+void sr_snapshot_reader_omit_retained(struct sr_snapshot_reader *reader)
+{
+    reader->compacted = reader->compacted && !sr_retains_any(reader->policy);
+    sr_shared_unref(reader->policy);
+    reader->policy = NULL;
 }
 
 void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret)
@@ -236,32 +249,6 @@ static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
     return status;
 }
 
-/* Whether a compaction up to the point would remove @version. */
-static int is_superseded(struct sr_snapshot_reader *reader, struct sr_view *view,
-                         struct sr_bytes key, const struct sr_version *version, bool *ret,
-                         struct sr_err *err)
-{
-    int64_t compact = reader->state.compact_revision;
-    struct sr_version newest = {0};
-    int status = SR_OK;
-
-    *ret = false;
-    if (reader->compacted || version->mod_revision > compact) {
-        return SR_OK;
-    }
-    if (version->tombstone && version->mod_revision < compact) {
-        *ret = true;
-        return SR_OK;
-    }
-    status = sr_view_get_any(view, key, compact, &newest, err);
-    if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: in the log but not in the index",
-                          (long long)version->mod_revision);
-    }
-    *ret = newest.mod_revision != version->mod_revision;
-    return status;
-}
-
 static bool ends_before(const struct sr_snapshot_reader *reader,
                         const struct sr_snapshot_version *version, int64_t last)
 {
@@ -282,9 +269,12 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
     struct sr_snapshot_version version = {.version = event->version,
                                           .key = event->key,
                                           .value = {plain->data, event->version.value_size}};
-    bool superseded = false;
-    SR_TRY(is_superseded(reader, view, version.key, &event->version, &superseded, err));
-    if (!superseded) {
+    int status = reader->compacted
+                     ? SR_OK
+                     : sr_check_retained(view, reader->policy, reader->state.compact_revision,
+                                         version.key, &event->version, err);
+    if (status != SR_NOT_FOUND) {
+        SR_TRY(status);
         if (ends_before(reader, &version, reader->last)) {
             *ret_full = true;
             return SR_OK;

@@ -88,6 +88,8 @@ int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **
  * keys, and has @cluster_id in the header. */
 int sr_snapshot_reader_open_backup(struct sr_store *store, uint64_t cluster_id,
                                    struct sr_snapshot_reader **ret, struct sr_err *err);
+/* Before the first chunk: limits the versions to those that etcd would have. */
+void sr_snapshot_reader_omit_retained(struct sr_snapshot_reader *reader);
 void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret);
 /* Continue from @position, which a writer of the same snapshot gave. position.chunk 0 is the start
  * and is always accepted. SR_NOT_FOUND: the position belongs to another snapshot, or does not exist

@@ -17,7 +17,9 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/shared.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 #include "storage/state/index/build.h"
@@ -510,6 +512,13 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
     }
     /* A snapshot has no superseded versions. */
     store->compaction = (struct sr_compaction){.target = compacted, .cursor_rev = compacted + 1};
+    /* A restore can have a later policy, which retains fewer. */
+    SR_SHARED const Strongroom__V1__PolicyState *before =
+        sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
+                         writer->point.system_records[SR_SYSTEM_POLICY].packed);
+    SR_SHARED const Strongroom__V1__PolicyState *after =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    sr_compaction_rewind(&store->compaction, sr_released_from(before, after));
     store->apply = header->state;
     sr_store_publish(store, header->state.applied_index);
     return SR_OK;

@@ -27,7 +27,8 @@ static const char denials[] =
     "status,"
     "health.check,health.watch,history.revision_at,keys.list,lease.keep_alive,"
     "lease.lease_leases,lock.lock,lock.unlock,maintenance.alarm,maintenance.downgrade,"
-    "maintenance.status,node.tls_status,erasure.record_wipe,policy.get";
+    "maintenance.status,node.tls_status,erasure.record_wipe,policy.get,policy.list_holds,erasure."
+    "list_due";
 
 /* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
 static const char unrecorded[] =

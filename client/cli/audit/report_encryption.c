@@ -8,6 +8,7 @@
 #include "base/rfc3339.h"
 #include "client/cli/audit/report.h"
 #include "client/cli/erasure/erase_print.h"
+#include "client/cli/erasure/hold.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/erasure.pb-c.h"
 
@@ -152,6 +153,24 @@ static void list_readable(struct report *report,
         sr_rfc3339_text(erase_last_expiry_ms(status), date));
 }
 
+static void add_hold(void *rows, const Strongroom__V1__LegalHold *hold)
+{
+    report_add_row(rows, "{so so so so}", "subject",
+                   report_json_bytes(hold->subject.data, hold->subject.len), "since",
+                   report_json_time(hold->time_ms), "requester", report_json_text(hold->requester),
+                   "reason", report_json_text(hold->reason));
+}
+
+static void list_holds(struct report *report)
+{
+    struct sr_err err = {0};
+    if (!hold_each(report->remote, add_hold,
+                   report_add_table(report, "Legal holds", "strongroom hold list"), &err)) {
+        report_add_finding(report, REPORT_UNKNOWN, "The request to the cluster failed: %s",
+                           err.text);
+    }
+}
+
 void report_erasure(struct report *report)
 {
     const Strongroom__V1__ErasureStatusResponse *status =
@@ -186,6 +205,7 @@ void report_erasure(struct report *report)
     }
     list_hidden(report, status);
     list_readable(report, status);
+    list_holds(report);
     report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
 }

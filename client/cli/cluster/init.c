@@ -180,6 +180,14 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
     if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
         return command_usage(ctx, "--region, --endpoint, and --credentials require --backup");
     }
+    if (option_is_set(ctx, "--subjects")) {
+        plan->retention_ms = (uint64_t)option_number(ctx, "--retention-years", 8) * SR_YEAR_MS;
+    } else if (option_is_set(ctx, "--retention-years")) {
+        return command_usage(ctx, "--retention-years requires --subjects");
+    }
+    if (plan->policy.audit_retention_ms == 0 && plan->retention_ms > 6 * SR_YEAR_MS) {
+        plan->policy.audit_retention_ms = plan->retention_ms; /* it has the authors of versions */
+    }
     return record_policy_parse(ctx, &plan->policy);
 }
 
@@ -264,10 +272,16 @@ const struct command init_commands[] = {
                 OPTION("--endpoint URL", "its S3 endpoint, if it is not AWS"),
                 OPTION("--credentials FILE",
                        "a file like ~/.aws/credentials; each node gets its default profile"),
-                OPTION("--audit-days N", "keep audit entries for N days (default: six years)",
+                OPTION("--audit-days N",
+                       "keep audit entries for N days (default: as --retention-years, but at least "
+                       "six years)",
                        .min = 1, .max = 36500),
                 OPTION("--history-days N", "keep old revisions for N days, up to 365 (default: 30)",
                        .min = 1, .max = 365),
+                OPTION("--retention-years N",
+                       "keep every version of the subjects, which are due for erasure N years "
+                       "after their last write (default: 8); 0 compacts them like other keys",
+                       .max = 100),
                 OPTION("--ca-cert FILE", "issue the certificates with this existing CA"),
                 OPTION("--ca-key FILE", "the private key of that CA, which is not copied")),
         policy_options),

@@ -256,11 +256,20 @@ static const char *method_of(const struct erase *erase)
                              : SERVICE "Erase";
 }
 
+/* Without @path, the subjects are those that are due. */
 static int erase_listed(struct command_context *ctx, struct erase *erase, const char *path)
 {
     SR_AUTO(erase_list_close) struct erase_list list = {0};
-    if (erase_list_read(&list, path, &erase->err) != SR_OK) {
+    if (path == NULL) {
+        erase_list_fetch_due(&list, ctx);
+    } else if (erase_list_read(&list, path, &erase->err) != SR_OK) {
         return command_usage(ctx, "--from: %s", erase->err.text);
+    }
+    if (list.count == 0 || erase->reason == NULL) {
+        return EXIT_DONE;
+    }
+    if (!fetch_status(erase)) {
+        return sr_remote_fail(erase->remote, &erase->err);
     }
     int code = check_subjects(erase, list.subjects, list.count);
     /* A repeated command also waits for the changes of the first. */
@@ -371,26 +380,28 @@ static int run_erase(struct command_context *ctx)
                           .confirms = option_is_set(ctx, "--confirm"),
                           .wait_seconds = option_number(ctx, "--wait", WAIT_SECONDS)};
     const char *wiped = option_text(ctx, "--wiped", NULL);
-    if (only_status + erase.cancels + erase.confirms + (wiped != NULL) > 1) {
-        return command_usage(ctx,
-                             "--status, --cancel, --confirm, and --wiped are mutually exclusive");
+    bool is_due = option_is_set(ctx, "--due");
+    if (only_status + is_due + erase.cancels + erase.confirms + (wiped != NULL) > 1) {
+        return command_usage(
+            ctx, "--status, --due, --cancel, --confirm, and --wiped are mutually exclusive");
     }
     if (wiped != NULL) {
         return record_wipe(ctx, &erase, wiped);
     }
     const char *path = option_text(ctx, "--from", NULL);
-    if (only_status + (erase.subject != NULL) + (path != NULL) != 1 ||
-        (!only_status && erase.reason == NULL)) {
-        return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT, or --status");
+    if (only_status + is_due + (erase.subject != NULL) + (path != NULL) != 1 ||
+        (!only_status && !is_due && erase.reason == NULL)) {
+        return command_usage(
+            ctx, "specify SUBJECT or --from FILE with --reason TEXT, or --status, or --due");
     }
     erase.remote = command_remote(ctx);
     if (only_status) {
         return print_status(&erase);
     }
-    if (!fetch_status(&erase)) {
-        return sr_remote_fail(erase.remote, &erase.err);
+    if (erase.subject == NULL) {
+        return erase_listed(ctx, &erase, path);
     }
-    return path != NULL ? erase_listed(ctx, &erase, path) : erase_subject(&erase);
+    return fetch_status(&erase) ? erase_subject(&erase) : sr_remote_fail(erase.remote, &erase.err);
 }
 
 const struct command erase_commands[] = {
@@ -408,6 +419,8 @@ const struct command erase_commands[] = {
             OPTION("--reason TEXT", "recorded permanently in the audit log; required with SUBJECT"),
             OPTION("--from FILE",
                    "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
+            OPTION("--due", "list the subjects whose last write is older than their "
+                            "storage.retention; with --reason, erase them"),
             OPTION("--cancel", "make a hidden subject visible again"),
             OPTION("--confirm",
                    "destroy the key of a hidden subject now; the requester may not confirm"),

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/rfc3339.h"
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
@@ -67,6 +68,50 @@ int erase_list_read(struct erase_list *list, const char *path, struct sr_err *er
     return SR_OK;
 }
 
+static void add_due(struct erase_list *list, const Strongroom__V1__DueSubject *due)
+{
+    struct strongroom_bytes subject = {(const char *)due->subject.data, due->subject.len};
+    SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
+    char time[SR_RFC3339_CHARS];
+    (void)sr_rfc3339_text(due->last_write_ms, time);
+    (void)text_escape(subject, false, &shown);
+    output_result(text_to_json(json_pack("{ss}", "last_write", time), "subject", subject),
+                  "%.*s\t%s\n", (int)shown.size, shown.data, time);
+    if (subject.size == 0 || memchr(subject.data, 0, subject.size) != NULL) {
+        output_warning("this command cannot erase a subject with a NUL byte: use a library");
+        return;
+    }
+    sr_buf_append(&list->text, subject.data, subject.size);
+    sr_buf_append_u8(&list->text, 0);
+    list->count++;
+}
+
+void erase_list_fetch_due(struct erase_list *list, struct command_context *ctx)
+{
+    Strongroom__V1__ListDueRequest request = STRONGROOM__V1__LIST_DUE_REQUEST__INIT;
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    do {
+        request.page_token = sr_binary_from(sr_buf_bytes(&token));
+        const Strongroom__V1__ListDueResponse *page =
+            command_call(ctx, "/strongroom.v1.Erasure/ListDue", REMOTE_READ, &request.base,
+                         &strongroom__v1__list_due_response__descriptor);
+        if (list->revision == 0 && page->header != NULL) {
+            list->revision = page->header->revision;
+        }
+        for (size_t i = 0; i < page->n_subjects; i++) {
+            add_due(list, page->subjects[i]);
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, page->next_page_token.data, page->next_page_token.len);
+        sr_arena_reset(&ctx->remote.arena);
+    } while (token.size > 0);
+    list->subjects = sr_calloc(list->count + 1, sizeof(*list->subjects));
+    for (size_t i = 0, at = 0; i < list->count; i++) {
+        list->subjects[i] = (char *)list->text.data + at;
+        at += strlen(list->subjects[i]) + 1;
+    }
+}
+
 void erase_list_close(struct erase_list *list)
 {
     sr_buf_close(&list->text);
@@ -114,6 +159,7 @@ static Strongroom__V1__EraseRequest request_of(const struct item *item)
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
     request.subject = sr_binary_from(sr_bytes_of(item->subject));
     request.reason = sr_unconst(item->pass->reason);
+    request.unchanged_since = item->pass->reason != NULL ? item->pass->list->revision : 0;
     return request;
 }
 

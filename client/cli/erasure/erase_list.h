@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Erases the subjects that a file lists, for `strongroom erase --from`.
+ * Erases the subjects that a file or the cluster lists, for `strongroom erase --from` and `--due`.
  */
 #ifndef SR_CLIENT_CLI_ERASURE_ERASE_LIST_H
 #define SR_CLIENT_CLI_ERASURE_ERASE_LIST_H
@@ -12,6 +12,7 @@ struct erase_list {
     struct sr_buf text;
     char **subjects; /* point into the text; sorted, without duplicates */
     size_t count;
+    int64_t revision; /* at which the cluster began to list them; 0: a file did */
 
     /* The results so far. */
     size_t changed;
@@ -28,6 +29,8 @@ struct erase_list {
 /* Reads one subject from each nonempty line of @path, which is "-" for standard input. SR_INVALID:
  * there is none, or the file is not text. Or as sr_file_read. */
 int erase_list_read(struct erase_list *list, const char *path, struct sr_err *err);
+/* Prints the subjects that are due, and lists them. Exits if a call fails. */
+void erase_list_fetch_due(struct erase_list *list, struct command_context *ctx);
 /* Calls @method of the Erasure service for each subject, and shows the progress. Returns EXIT_DONE,
  * or prints the first error and returns its exit code. */
 int erase_list_send(struct erase_list *list, struct command_context *ctx, const char *method,

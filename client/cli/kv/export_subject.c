@@ -18,6 +18,7 @@ struct subject_export {
     FILE *out;
     struct audit_log log;
     struct sr_buf last_key;
+    int64_t last_revision; /* of the version that was written last */
     json_int_t revision, compacted;
     json_int_t versions, accesses, unreadable;
     const char *audit; /* how much of the audit log is included */
@@ -47,13 +48,15 @@ static int skip_unreadable(struct subject_export *export, const struct strongroo
     return EXIT_DONE;
 }
 
-/* Returns the options for reading the version @record. */
+/* Returns the options for reading the version @record, at the last revision that has it. Its own
+ * may be compacted. */
 static struct strongroom_options as_of(const struct subject_export *export,
                                        const struct strongroom_record *record)
 {
-    return (struct strongroom_options){.revision = record->mod_revision > export->compacted
-                                                       ? record->mod_revision
-                                                       : export->compacted};
+    struct sr_bytes key = {(const uint8_t *)record->key.data, record->key.size};
+    bool is_newest = !sr_bytes_equal(key, sr_buf_bytes(&export->last_key));
+    return (struct strongroom_options){.revision = is_newest ? export->revision
+                                                             : export->last_revision - 1};
 }
 
 static int write_version(struct subject_export *export, const struct strongroom_change *change)
@@ -133,6 +136,7 @@ static int write_history(struct subject_export *export)
             const struct strongroom_change *change = &page->changes[i];
             code = has_values || change->is_delete ? write_version(export, change)
                                                    : read_and_write_version(export, *change);
+            export->last_revision = change->record.mod_revision;
             sr_buf_clear(&export->last_key);
             sr_buf_append(&export->last_key, change->record.key.data, change->record.key.size);
         }

@@ -471,9 +471,9 @@ const struct command restore_commands[] = {
             OPTION("--salvage", "skip corrupt archives, and restore the rest"),
             OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
                                    "were erased since may reappear, and must be erased again"),
-            OPTION("--old-users",
-                   "restore the users, permissions, passwords, and policy as they were at the "
-                   "restored point, even if they were removed or changed later"),
+            OPTION("--old-users", "restore the users, permissions, passwords, policy, and legal "
+                                  "holds as they were at the "
+                                  "restored point, even if they were removed or changed later"),
             OPTION("--drop-keyless", "skip the records of subjects whose keys are lost"),
             OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
             OPTION("--parallel N",

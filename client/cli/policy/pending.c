@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements `strongroom pending`, which lists, confirms, and cancels the actions that wait for the
- * grace period: policies, adoptions of backups, and erasures. An erasure's ID is its subject.
+ * grace period: policies, adoptions of backups, releases of holds, purges, and erasures. An
+ * erasure's ID is its subject.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include "base/duration.h"
 #include "client/cli/erasure/erase.h"
 #include "client/cli/policy/policy.h"
+#include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
 
 /* Prints the first line of an action, and returns its JSON form. Takes ownership of @id. */
@@ -27,9 +29,32 @@ static json_t *print_head(json_t *id, const char *kind, const char *requester, u
                      (json_int_t)left_ms);
 }
 
+static void print_named(const Strongroom__V1__PendingAction *action, const char *kind,
+                        ProtobufCBinaryData name, const char *reason)
+{
+    json_t *object = print_head(json_integer((json_int_t)action->id), kind, action->requester,
+                                action->grace_period_ms - action->elapsed_ms);
+    json_t *details = text_to_json(json_object(), action->purge != NULL ? "key" : "subject",
+                                   (struct strongroom_bytes){(const char *)name.data, name.len});
+    text_to_json(details, "reason", strongroom_text(reason));
+    if (!output_is_json()) {
+        json_dumpf(details, stdout, JSON_EMBED);
+    }
+    json_object_update_new(object, details);
+    output_result(object, "\n");
+}
+
 static bool print_action(const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PendingAction *action, struct sr_err *err)
 {
+    if (action->purge != NULL) {
+        print_named(action, "purge", action->purge->key, action->purge->reason);
+        return true;
+    }
+    if (action->release_hold != NULL) {
+        print_named(action, "release", action->release_hold->subject, action->release_hold->reason);
+        return true;
+    }
     json_t *object = print_head(json_integer((json_int_t)action->id),
                                 action->n_clusters > 0 ? "adoption" : "policy", action->requester,
                                 action->grace_period_ms - action->elapsed_ms);
@@ -133,7 +158,8 @@ static int cancel(struct command_context *ctx)
 
 const struct command pending_commands[] = {
     GROUP("pending", "list, confirm, and cancel the actions that wait for the grace period",
-          "A policy that weakens protection, the retirement of backups, and the destruction of a "
+          "A policy that weakens protection, the retirement of backups, the release of a legal "
+          "hold, a purge, and the destruction of a "
           "subject's key wait for erasure.grace_period, or for a second administrator."),
     COMMAND(
         "pending list", "", list, "list the pending actions",

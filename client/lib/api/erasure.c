@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the calls that request, cancel, and query the erasure of a subject.
+ * Implements the calls that request, cancel, and query the erasure of a subject, and legal holds.
  */
 #include "client/lib/api/kv.h"
 #include "proto/erasure.pb-c.h"
+#include "proto/policy.pb-c.h"
 
 /* Sets result.erasure from the messages that describe it, either of which may be NULL. */
 static void describe(struct call *call, const Strongroom__HiddenSubject *hidden,
@@ -12,10 +13,10 @@ static void describe(struct call *call, const Strongroom__HiddenSubject *hidden,
     struct strongroom_erasure *erasure = call_alloc(call, &call->arena, sizeof(*erasure));
     if (erasure != NULL && hidden != NULL) {
         *erasure = (struct strongroom_erasure){STRONGROOM_ERASURE_HIDDEN, hidden->time_ms,
-                                               hidden->due_ms, hidden->records};
+                                               hidden->due_ms, hidden->records, false};
     } else if (erasure != NULL && entry != NULL) {
         *erasure = (struct strongroom_erasure){STRONGROOM_ERASURE_DESTROYING, entry->time_ms, 0,
-                                               entry->records};
+                                               entry->records, false};
     }
     call->result.erasure = erasure;
 }
@@ -38,6 +39,16 @@ static void on_canceled(struct call *call)
     }
 }
 
+static void on_hold_changed(struct call *call)
+{
+    const Strongroom__V1__PolicyChangeResponse *response = call->response;
+    if (call_is_ok(call)) {
+        call->result.revision = kv_revision(call, response->header);
+        call->result.number = (int64_t)response->pending_id;
+    }
+}
+
+/* A HoldRequest has the encoding of an EraseRequest. */
 static enum strongroom_code change(struct strongroom *client, const char *path, call_step *then,
                                    struct strongroom_bytes subject, const char *reason,
                                    const struct strongroom_options *options,
@@ -48,9 +59,13 @@ static enum strongroom_code change(struct strongroom *client, const char *path, 
     request.subject = binary_of(subject);
     request.reason = (char *)(uintptr_t)reason;
     if (call != NULL && (reason == NULL || options->fence != NULL)) {
-        call_fail(call, STRONGROOM_INVALID, "an erasure needs a reason, and cannot be fenced");
+        call_fail(call, STRONGROOM_INVALID,
+                  "an erasure or a hold needs a reason, and cannot be fenced");
     } else if (call != NULL) {
-        call_send(call, &(struct method){path, &strongroom__v1__erase_response__descriptor},
+        call_send(call,
+                  &(struct method){path, then == on_hold_changed
+                                             ? &strongroom__v1__policy_change_response__descriptor
+                                             : &strongroom__v1__erase_response__descriptor},
                   CALL_WRITE, &request.base, then);
     }
     return call_run(client, call, ret);
@@ -81,6 +96,7 @@ static void on_queried(struct call *call)
     if (erasure != NULL) {
         erasure->state = (enum strongroom_erasure_state)response->state; /* the same numbers */
         erasure->due_ms = response->due_ms;
+        erasure->is_held = response->held;
         call->result.erasure = erasure;
         call->result.revision = kv_revision(call, response->header);
     }
@@ -100,4 +116,21 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
         call_send(call, &method, CALL_READ, &request.base, on_queried);
     }
     return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroom_bytes subject,
+                                     const char *reason, const struct strongroom_options *options,
+                                     const struct strongroom_result **ret)
+{
+    return change(client, "/strongroom.v1.Policy/Hold", on_hold_changed, subject, reason, options,
+                  ret);
+}
+
+enum strongroom_code strongroom_hold_release(struct strongroom *client,
+                                             struct strongroom_bytes subject, const char *reason,
+                                             const struct strongroom_options *options,
+                                             const struct strongroom_result **ret)
+{
+    return change(client, "/strongroom.v1.Policy/ReleaseHold", on_hold_changed, subject, reason,
+                  options, ret);
 }

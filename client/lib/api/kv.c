@@ -211,7 +211,8 @@ enum strongroom_code strongroom_get(struct strongroom *client, struct strongroom
     struct operation get;
     struct key_range range;
     if (call != NULL && kv_keys(call, &call->arena, key, options, &range)) {
-        kv_send(call, operation_get(&get, range, options), kv_read_traits(options->flags),
+        kv_send(call, operation_get(&get, range, options),
+                kv_read_traits(options->flags) | (options->revision > 0 ? CALL_RETAINED : 0),
                 range.end.len == 0 ? on_one_key : kv_finish);
     }
     return call_run(client, call, ret);

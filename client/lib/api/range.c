@@ -31,7 +31,8 @@ static void request_next_page(struct strongroom_stream *stream, struct call *rpc
     struct range *range = (struct range *)stream;
     Etcdserverpb__RangeRequest request = range->next_page.get;
     unsigned traits = (request.serializable ? CALL_REPEATABLE | CALL_STALE : CALL_READ) |
-                      CALL_STREAM | CALL_LONG | CALL_PAGED;
+                      CALL_STREAM | CALL_LONG | CALL_PAGED |
+                      (request.revision > 0 ? CALL_RETAINED : 0);
     range->is_streaming = range->has_started && range->may_stream;
     request.limit = range->is_streaming ? 0 : request.limit;
     call_send(rpc, range->is_streaming ? &method_range_stream : &method_range, traits,

@@ -129,6 +129,7 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_CAMPAIGN:
         return Py_BuildValue("LLy#", (long long)result->lock->token, (long long)result->lock->lease,
                              result->lock->key, (Py_ssize_t)result->lock->key_size);
+    case OP_HOLD_RELEASE:
     case OP_COUNTER_ADD:
     case OP_JOURNAL_APPEND:
         return PyLong_FromLongLong(result->number);
@@ -144,10 +145,11 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_ERASE:
     case OP_ERASE_CANCEL:
     case OP_ERASE_STATUS:
-        return Py_BuildValue("iKKK", (int)result->erasure->state,
+        return Py_BuildValue("iKKKN", (int)result->erasure->state,
                              (unsigned long long)result->erasure->time_ms,
                              (unsigned long long)result->erasure->due_ms,
-                             (unsigned long long)result->erasure->records);
+                             (unsigned long long)result->erasure->records,
+                             PyBool_FromLong(result->erasure->is_held));
     default:
         return PyLong_FromLongLong(revision);
     }

@@ -211,6 +211,10 @@ static int start(struct strongroom *client, struct arguments *a,
         return strongroom_erase(client, a->key, a->value.data, options, ret);
     case OP_ERASE_CANCEL:
         return strongroom_erase_cancel(client, a->key, a->value.data, options, ret);
+    case OP_HOLD:
+        return strongroom_hold(client, a->key, a->value.data, options, ret);
+    case OP_HOLD_RELEASE:
+        return strongroom_hold_release(client, a->key, a->value.data, options, ret);
     case OP_ERASE_STATUS:
         return strongroom_erase_query(client, a->key, options, ret);
     default:

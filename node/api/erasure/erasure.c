@@ -21,7 +21,9 @@
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_pages.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/erasure/due.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/subject_command.h"
@@ -88,6 +90,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     (void)snprintf(user, sizeof(user), SR_REQUESTER_USER_PREFIX "%s", caller.user);
     erase.requester = call->actor[0] != 0 ? sr_unconst(call->actor) : user;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        erase.unchanged_since = request->unchanged_since;
         erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
     }
@@ -244,6 +247,8 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
     struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
     uint32_t epoch = info.erased;
     ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(store);
+    ret->held = sr_hold_of(policy, name) != NULL;
     bool is_pending = sr_erasure_is_pending(state, epoch);
     ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
@@ -272,6 +277,28 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     }
 }
 
+/* The checked clock ignores a jump of the wall clock (decision 0078). */
+static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__ListDueRequest *request = (const void *)message;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+    int status = sr_view_open(api->env->store, &view, NULL);
+    if (status == SR_OK) {
+        status = sr_due_list(view, policy_of(api), sr_checked_clock(sr_clock_wall_ms()).earliest_ms,
+                             sr_bytes_from(request->page_token), &body, NULL);
+    }
+    if (status == SR_OK) {
+        struct sr_consensus_info info;
+        sr_consensus_info(api->env->consensus, &info);
+        api_reply_with(api, call, sr_view_revision(view), info.term, &body);
+    } else {
+        sr_call_fail_api(call, status == SR_INVALID ? SR_API_PAGE_TOKEN
+                               : status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS
+                                                    : SR_API_STOPPED);
+    }
+}
+
 static void *open_erasure(struct sr_api *api)
 {
     return sr_subject_encryptor_new(api->env->store);
@@ -293,6 +320,8 @@ static const struct api_method methods[] = {
      handle_record_wipe, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
      handle_erasure_status, .flags = ADMIN_ONLY | LINEARIZABLE},
+    {"/strongroom.v1.Erasure/ListDue", &strongroom__v1__list_due_request__descriptor,
+     handle_list_due, .flags = ADMIN_ONLY | LINEARIZABLE},
     {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,
      handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},

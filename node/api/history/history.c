@@ -9,7 +9,9 @@
 #include "base/rfc3339.h"
 #include "node/api/auth/auth.h"
 #include "proto/message.h"
+#include "proto/shared.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 
@@ -43,6 +45,8 @@ static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_
         return SR_INVALID;
     }
     struct time_read *read = time_read_of(pending);
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    read->search.includes_retained = sr_retains_any(policy);
     int status = sr_time_search_step(&read->search, view, SR_READ_BATCH_KEYS, &batch->err);
 
     read->header_revision = sr_view_revision(view);

@@ -112,6 +112,7 @@ static int read_range(struct sr_api *api, struct api_pending *pending, struct sr
     if (read->range == NULL) {
         read->range = sr_range_new(&read->request);
         sr_range_set_page_bytes(read->range, pending->call->page_bytes);
+        sr_range_read_retained(read->range, pending->call->reads_retained);
     }
     int status = sr_range_step(read->range, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
     batch->held_bytes =

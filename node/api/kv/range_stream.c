@@ -13,6 +13,7 @@
 #include "node/api/kv/kv.h"
 #include "proto/message.h"
 #include "proto/validate.h"
+#include "storage/state/kv/range.h"
 
 struct range_stream {
     struct api_stream stream;
@@ -131,6 +132,7 @@ static void start_stream(struct sr_api *api, struct sr_call *call)
 
     range_stream->request = request;
     range_stream->range = sr_range_new_chunked(request);
+    sr_range_read_retained(range_stream->range, call->reads_retained);
     api_stream_open(api, &range_stream->stream, call, &kind);
     poll_range(api, &range_stream->stream);
 }

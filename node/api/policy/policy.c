@@ -14,6 +14,9 @@
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/compression.h"
+#include "storage/mvcc/history/retention.h"
+
+#define PAGE_HOLDS 256
 
 static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
 {
@@ -26,7 +29,9 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     Strongroom__V1__PolicyGetResponse response = STRONGROOM__V1__POLICY_GET_RESPONSE__INIT;
     (void)message;
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
-    response.state = sr_unconst(state);
+    Strongroom__V1__PolicyState shown = *state;
+    shown.n_holds = 0;
+    response.state = &shown;
     response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
     SR_SHARED const Strongroom__V1__DictionaryState *stored =
         sr_system_record_message(api->env->store, SR_SYSTEM_DICTIONARIES);
@@ -98,6 +103,37 @@ static void handle_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMes
     decide(api, call, message, STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL);
 }
 
+static void handle_hold(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    api_policy_propose(api, call,
+                       SR_POLICY_CHANGE(HOLD, hold, (Strongroom__V1__HoldRequest *)message));
+}
+
+static void handle_release_hold(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    api_policy_propose(
+        api, call,
+        SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, (Strongroom__V1__HoldRequest *)message));
+}
+
+static void handle_purge(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    api_policy_propose(api, call,
+                       SR_POLICY_CHANGE(PURGE, purge, (Strongroom__V1__PurgeRequest *)message));
+}
+
+static void handle_list_holds(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__ListHoldsResponse response = STRONGROOM__V1__LIST_HOLDS_RESPONSE__INIT;
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
+    size_t first =
+        sr_holds_up_to(state, sr_bytes_from(((Strongroom__V1__ListHoldsRequest *)message)->after));
+    response.more = state->n_holds - first > PAGE_HOLDS;
+    response.n_holds = response.more ? PAGE_HOLDS : state->n_holds - first;
+    response.holds = response.n_holds > 0 ? state->holds + first : NULL;
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+}
+
 /* Apply checks only the header, because its result must not depend on the version of libzstd. */
 static void handle_add_dictionary(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
@@ -128,6 +164,14 @@ static const struct api_method methods[] = {
      handle_confirm, .flags = ADMIN_ONLY, .audit_name = "pending.confirm"},
     {"/strongroom.v1.Policy/Cancel", &strongroom__v1__pending_action_request__descriptor,
      handle_cancel, .flags = ADMIN_ONLY, .audit_name = "pending.cancel"},
+    {"/strongroom.v1.Policy/Hold", &strongroom__v1__hold_request__descriptor, handle_hold,
+     .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Policy/ReleaseHold", &strongroom__v1__hold_request__descriptor,
+     handle_release_hold, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Policy/ListHolds", &strongroom__v1__list_holds_request__descriptor,
+     handle_list_holds, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {"/strongroom.v1.Policy/Purge", &strongroom__v1__purge_request__descriptor, handle_purge,
+     .flags = ADMIN_ONLY},
     {"/strongroom.v1.Policy/AddDictionary", &strongroom__v1__add_dictionary_request__descriptor,
      handle_add_dictionary, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Policy/RemoveDictionary",

@@ -21,6 +21,7 @@
 #include "storage/state/index/build.h"
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/policy/retention_edit.h"
 
 /* Entries of a transaction. The index buffer holds as many headers while it fills, and as many
  * while it flushes. Fewer than on a node, to save memory. */
@@ -291,11 +292,12 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
         ret->system_records[SR_SYSTEM_DICTIONARIES].packed = sr_buf_bytes(&staged->dictionaries);
     }
     struct sr_bytes *policy = &ret->system_records[SR_SYSTEM_POLICY].packed;
-    if (staged->options.newest_policy.size > 0) {
-        *policy = staged->options.newest_policy;
-    } else if (staged->policy.size > 0) {
+    if (staged->policy.size > 0) {
         *policy = sr_buf_bytes(&staged->policy);
     }
+    *policy = sr_retention_restore(
+        staged->options.newest_policy.size > 0 ? staged->options.newest_policy : *policy, *policy,
+        staged->state.compact_revision, &staged->policy);
     if (staged->options.drops_policy) {
         sr_policy_state_strip(*policy, &staged->policy);
         *policy = sr_buf_bytes(&staged->policy);

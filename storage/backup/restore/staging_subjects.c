@@ -29,6 +29,7 @@ struct sweep {
     struct sr_buf plain;
     struct sr_buf to_delete;       /* record keys, each preceded by its size u16 */
     struct sr_buf erased, keyless; /* the same keys by cause, for an audit entry */
+    struct sr_buf to_purge;        /* like to_delete, but a key can repeat */
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
@@ -92,6 +93,39 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
     return SR_OK;
 }
 
+/* Prevents a retention from keeping a version that is erased or has no key. */
+static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_live,
+                      struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(event->view);
+    int64_t purged;
+    if (sr_retained_from(policy, event->key) == SR_NOT_RETAINED) {
+        return SR_OK;
+    }
+    SR_TRY(sr_view_last_purge(event->view, event->key, INT64_MAX, &purged, err));
+    /* Without a later marker, the subject has no versions from after its erasure. */
+    if (is_live || purged < event->version.mod_revision) {
+        sr_buf_append_u16(&sweep->to_purge, (uint16_t)event->key.size);
+        sr_buf_append(&sweep->to_purge, event->key.data, event->key.size);
+    }
+    return SR_OK;
+}
+
+static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(sweep->to_purge.data, sweep->to_purge.size);
+    while (sr_reader_left(&reader) > 0) {
+        struct sr_bytes key = sr_read_bytes(&reader, sr_read_u16(&reader));
+        int64_t purged;
+        SR_TRY(sr_view_last_purge(change->view, key, INT64_MAX, &purged, err));
+        if (purged <= change->base_revision) {
+            sr_change_purge(change, SR_PURGE_KEY, key);
+        }
+    }
+    sr_buf_clear(&sweep->to_purge);
+    return SR_OK;
+}
+
 static int visit_version(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
 {
     struct sr_version live;
@@ -102,7 +136,8 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
 
     sweep->must_compact |= result == SR_KEY || !event->version.encrypted;
     int status = sr_view_get_any(event->view, event->key, INT64_MAX, &live, err);
-    if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
+    bool is_live = status == SR_OK && live.mod_revision == event->version.mod_revision;
+    if (is_live) {
         sr_buf_append_u16(&sweep->to_delete, (uint16_t)event->key.size);
         sr_buf_append(&sweep->to_delete, event->key.data, event->key.size);
         sr_audit_keys_add(result == SR_KEY ? &sweep->keyless : &sweep->erased, SR_AUDIT_DELETE,
@@ -110,7 +145,8 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
         sweep->staged->keyless += result == SR_KEY;
         sweep->staged->erased += result != SR_KEY;
     }
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return status == SR_OK || status == SR_NOT_FOUND ? note_purge(sweep, event, is_live, err)
+                                                     : status;
 }
 
 static int visit_versions(struct sweep *sweep, struct sr_events *events, struct sr_work *work,
@@ -174,6 +210,7 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     change.view->shows_hidden = false;
     sr_buf_clear(&sweep->to_delete);
     SR_TRY(status);
+    SR_TRY(purge_keys(sweep, &change, err));
     SR_TRY(sr_change_end(&change, err));
     SR_TRY(audit_deletion(sweep, "erased", &sweep->erased, err));
     SR_TRY(audit_deletion(sweep, "keyless", &sweep->keyless, err));
@@ -187,7 +224,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
         more = status == SR_AGAIN;
         status = more ? SR_OK : status;
         SR_TRY(status);
-        if (!more || sweep->to_delete.size > SR_SNAPSHOT_CHUNK_FILL) {
+        if (!more || sweep->to_delete.size + sweep->to_purge.size > SR_SNAPSHOT_CHUNK_FILL) {
             SR_TRY(delete_pending(sweep, err));
         }
     }
@@ -249,6 +286,7 @@ static void sweep_close(struct sweep *sweep)
 {
     sr_buf_wipe(&sweep->plain);
     sr_buf_wipe(&sweep->to_delete);
+    sr_buf_wipe(&sweep->to_purge);
     sr_buf_wipe(&sweep->erased);
     sr_buf_wipe(&sweep->keyless);
 }

@@ -28,7 +28,7 @@
 #define MAP_BYTES      ((size_t)1 << 40)
 #define MAP_BYTES_ASAN ((size_t)1 << 34)
 #define MAP_BYTES_MIN  ((size_t)1 << 31)
-#define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
+#define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, purge */
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define MAP_BYTES_DEFAULT MAP_BYTES_ASAN

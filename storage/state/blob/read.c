@@ -4,7 +4,9 @@
  */
 #include "storage/state/blob/read.h"
 
+#include "proto/shared.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 
 int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t revision,
                      struct sr_version *ret_version, struct sr_buf *value, struct sr_err *err)
@@ -52,11 +54,14 @@ static int find_version(struct sr_view *view, struct sr_bytes key, int64_t revis
         *ret_error = SR_API_FUTURE_REVISION;
         return SR_INVALID;
     }
-    if (!sr_view_lacks_revision(view, revision)) {
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    int64_t compacted = sr_view_compact_revision(view);
+    SR_TRY(sr_key_compact_revision(view, policy, key, &compacted, err));
+    if (revision >= compacted &&
+        !sr_view_lacks_history(view, &(struct sr_interval){.begin = key}, revision)) {
         *ret_error = SR_API_BLOB_NOT_FOUND;
         return sr_view_get(view, key, revision, ret, err);
     }
-    int64_t compacted = sr_view_compact_revision(view);
     *ret_error = SR_API_COMPACTED;
     SR_TRY(sr_view_get(view, key, compacted > revision ? compacted : revision, ret, err));
     return ret->mod_revision == revision ? SR_OK : SR_INVALID;

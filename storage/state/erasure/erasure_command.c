@@ -116,7 +116,9 @@ static int find_legacy(const struct sr_change *change, const Strongroom__Erasure
     int64_t revision = pattern->revision > compacted ? pattern->revision : compacted;
     bool is_found = false;
     int status = has_legacy(change, interval, revision, &is_found, err);
-    entry->compacted = is_found;
+    /* Retained history from before the compact revision may have more. */
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(change->view);
+    entry->compacted = is_found || (compacted > 0 && policy->n_retained > 0);
     entry->has_copies = is_found || compacted > 0; /* what compaction removed is not known */
     return status;
 }
@@ -277,6 +279,7 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     request.range_end = (ProtobufCBinaryData){entry->subject.len, step->end};
     SR_TRY(sr_change_delete_range(&step->change, &request, &unwanted, err));
     entry->records = step->change.events;
+    sr_change_purge(&step->change, SR_PURGE_SUBJECT, step->keys.begin);
     entry->revision = sr_change_revision(&step->change);
     return sr_change_end(&step->change, err);
 }
@@ -350,9 +353,36 @@ static int destroy(struct step *step, struct sr_err *err)
 
 /* ---- Commands ---- */
 
+/* Rejects the erasure of a subject that has been written since the caller listed it. */
+static int check_unchanged(struct step *step, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    struct sr_bytes key;
+    struct sr_version version;
+    SR_TRY(charge(step, false, err));
+    int status = sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err);
+    while (status == SR_OK && step->error == SR_API_NONE) {
+        status = sr_scan_next(scan, &key, &version, err);
+        if (status == SR_OK && version.mod_revision > step->command->unchanged_since) {
+            step->error = SR_API_SUBJECT_CHANGED;
+        }
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
     const struct sr_hidden_subject *hidden = step->hidden;
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(step->change.view);
+    bool is_held = sr_hold_of(policy, step->keys.begin) != NULL;
+    if (is_held && kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
+        step->error = SR_API_SUBJECT_HELD;
+    } else if (hidden == NULL && step->command->unchanged_since > 0) {
+        SR_TRY(check_unchanged(step, err));
+    }
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
+    }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         return hidden != NULL || grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
     }

@@ -44,6 +44,10 @@ static int start(struct sr_time_search *search, struct sr_view *view, struct sr_
     }
     search->revision = 1; /* the empty store */
     search->later = 2;
+    if (search->includes_retained && state->compact_revision > 1) {
+        search->later = state->compact_revision;
+        return SR_OK;
+    }
     return state->compact_revision <= 1 ? SR_OK : SR_NOT_FOUND;
 }
 
@@ -56,7 +60,8 @@ int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, siz
         search->revision = view->state.revision;
         return SR_OK;
     }
-    if (search->revision == 0 || search->revision < view->state.compact_revision) {
+    if (search->revision == 0 ||
+        (search->revision < view->state.compact_revision && !search->includes_retained)) {
         SR_TRY(start(search, view, &work, err));
     }
     while (search->later - search->revision > 1) {

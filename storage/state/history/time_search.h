@@ -7,12 +7,14 @@
 
 #include "storage/mvcc/view.h"
 
-/* Set @time_ms, and zero the rest. It owns no memory. */
+/* Set the first two fields, and zero the rest. It owns no memory. */
 struct sr_time_search {
-    uint64_t time_ms;   /* since 1970 */
-    int64_t revision;   /* the latest one known to be committed by then; 0: none yet */
-    int64_t later;      /* this revision and all after it were committed later */
-    uint64_t oldest_ms; /* after SR_NOT_FOUND: the earliest time whose revision can be read */
+    uint64_t time_ms;       /* since 1970 */
+    bool includes_retained; /* the result may be compacted: only retained keys were as at that time
+                             */
+    int64_t revision;       /* the latest one known to be committed by then; 0: none yet */
+    int64_t later;          /* this revision and all after it were committed later */
+    uint64_t oldest_ms;     /* after SR_NOT_FOUND: the earliest time whose revision can be read */
 };
 
 /* Continues the search in @view, with a budget as for sr_range_step. SR_OK: search->revision is the

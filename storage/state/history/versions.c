@@ -6,15 +6,17 @@
  *    page token: the revision of the first page u64, the highest revision to list next u64,
  *                the key epoch of the first page u32, key
  *
- * A key's list ends with the version that was live at the compact revision, because older ones are
- * removed at different times on different nodes. It also ends at an erased version. A deletion is
- * listed only if it cannot be that of an erased record.
+ * A key's list ends with the version that was live at its own compact revision, because older ones
+ * are removed at different times on different nodes. It also ends at an erased version. A deletion
+ * is listed only if it cannot be that of an erased record.
  */
 #include "storage/state/history/versions.h"
 
 #include "proto/limits.h"
+#include "proto/shared.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/history/author.h"
 #include "storage/state/kv/range.h"
@@ -34,6 +36,8 @@ struct page {
     struct sr_work work;
     int64_t left;     /* how many more versions fit */
     int64_t revision; /* of the first page */
+    const Strongroom__V1__PolicyState *policy;
+    int64_t compacted; /* the compact revision of the current key */
     struct sr_read_guard guard;
 };
 
@@ -89,7 +93,7 @@ static int check_deletion(struct page *page, struct sr_bytes key,
     struct sr_view *view = page->view;
     struct sr_version deleted;
 
-    if (tombstone->mod_revision <= sr_view_compact_revision(view)) {
+    if (tombstone->mod_revision <= page->compacted) {
         return SR_NOT_FOUND;
     }
     SR_TRY(sr_view_get_any(view, key, tombstone->mod_revision - 1, &deleted, err));
@@ -112,7 +116,9 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
     int status =
         sr_view_hides(view, key) == NULL && !sr_key_is_internal(key) ? SR_OK : SR_NOT_FOUND;
 
-    while (status == SR_OK && revision > 0 && revision >= sr_view_compact_revision(view)) {
+    page->compacted = sr_view_compact_revision(view);
+    SR_TRY(sr_key_compact_revision(view, page->policy, key, &page->compacted, err));
+    while (status == SR_OK && revision > 0 && revision >= page->compacted) {
         struct sr_version version;
         size_t size = page->body->size;
         status = find_version(page, key, revision, view, &version, err);
@@ -179,7 +185,9 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
     struct sr_interval interval = {sr_bytes_from(request->key), sr_bytes_from(request->range_end)};
     struct sr_reader token = sr_reader_of(request->page_token.data, request->page_token.len);
     bool resumes = request->page_token.len > 0;
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
     struct page page = {.request = request,
+                        .policy = policy,
                         .view = view,
                         .shows_authors = shows_authors,
                         .body = body,

@@ -30,6 +30,7 @@
 #include "storage/mvcc/count/key_counter.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/kv/range_sort.h"
 #include "storage/state/kv/response.h"
 
@@ -46,6 +47,8 @@ struct sr_range {
     const Etcdserverpb__RangeRequest *request;
     struct sr_interval interval;
     bool fixed; /* inside a transaction: the revision was given, and checked */
+    bool reads_retained;
+    int64_t compact_revision; /* when it started */
     enum phase phase;
     unsigned restarts;
     struct sr_read_guard guard; /* unused inside a transaction */
@@ -91,6 +94,11 @@ struct sr_range *sr_range_new_chunked(const Etcdserverpb__RangeRequest *request)
 void sr_range_set_page_bytes(struct sr_range *range, size_t bytes)
 {
     range->page_bytes = bytes;
+}
+
+void sr_range_read_retained(struct sr_range *range, bool is_wanted)
+{
+    range->reads_retained = is_wanted;
 }
 
 struct sr_buf *sr_range_chunk(struct sr_range *range)
@@ -150,6 +158,12 @@ static bool passes_filters(const Etcdserverpb__RangeRequest *request,
             version->create_revision >= request->min_create_revision);
 }
 
+static bool lacks_revision(const struct sr_range *range, const struct sr_view *view)
+{
+    return range->reads_retained ? sr_view_lacks_history(view, &range->interval, range->revision)
+                                 : sr_view_lacks_revision(view, range->revision);
+}
+
 /* Choose the revision, and report an error if it cannot be read. */
 static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
                  struct sr_err *err)
@@ -167,7 +181,8 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
     if (range->revision > range->header_revision) {
         return reject_range(SR_API_FUTURE_REVISION, ret_error, err);
     }
-    if (sr_view_lacks_revision(view, range->revision)) {
+    range->compact_revision = sr_view_compact_revision(view);
+    if (lacks_revision(range, view)) {
         return reject_range(SR_API_COMPACTED, ret_error, err);
     }
     return SR_OK;
@@ -247,6 +262,10 @@ static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     int found = sr_view_check_erased(view, key, version, range->revision, work, err);
+    if (found == SR_OK && range->revision < range->compact_revision) {
+        sr_work_spend(work, 2 * sr_key_weight(key));
+        found = sr_view_check_retained(view, key, version, err);
+    }
     if (found != SR_OK) {
         return found == SR_NOT_FOUND ? SR_OK : found;
     }
@@ -281,7 +300,7 @@ static bool needs_only_count(const struct sr_range *range, const struct sr_view 
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     return (request->count_only || range->matched > range->limit) && range->sorter == NULL &&
-           !sr_view_is_writer(view);
+           !sr_view_is_writer(view) && range->revision >= range->compact_revision;
 }
 
 static int add_candidates(struct sr_range *range, struct sr_view *view, struct sr_work *work,
@@ -406,7 +425,9 @@ int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
                   enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_work work = {.left = work_max};
+    /* A compaction can purge retained versions too. */
     if (range->phase != PHASE_START && range->revision < sr_view_compact_revision(view) &&
+        (range->compact_revision < sr_view_compact_revision(view) || lacks_revision(range, view)) &&
         restart(range, SR_API_COMPACTED, ret_error, err) != SR_OK) {
         return SR_INVALID;
     }

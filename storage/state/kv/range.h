@@ -16,6 +16,8 @@ struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int6
 /* Ends the response, as its limit would, after the record with which it reaches @bytes (0: never).
  * Call it before the first step. */
 void sr_range_set_page_bytes(struct sr_range *range, size_t bytes);
+/* Likewise: permits a compacted revision, if the history of all its keys is retained. */
+void sr_range_read_retained(struct sr_range *range, bool is_wanted);
 /* As sr_range_step, but @work may be shared with other ranges. */
 int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
                       enum sr_api_error *ret_error, struct sr_err *err);

@@ -62,7 +62,9 @@ int sr_change_end(struct sr_change *change, struct sr_err *err)
 
 static void note_obsolete(struct sr_change *change, struct sr_bytes key, size_t value_size)
 {
-    if (change->cost != NULL) {
+    const struct sr_system_record *policy = change->store->system_records[SR_SYSTEM_POLICY];
+    if (change->cost != NULL &&
+        (policy == NULL || sr_retained_from(policy->message, key) == SR_NOT_RETAINED)) {
         change->cost->obsolete_bytes += sr_share_version_bytes(key.size, value_size);
     }
 }
@@ -299,6 +301,15 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
         }
     } while (batch->count == DELETE_BATCH_KEYS);
     return SR_OK;
+}
+
+void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
+    if (sr_purge_marker(kind, name, &key)) {
+        add_event(change, sr_buf_bytes(&key), (struct sr_bytes){0},
+                  (struct sr_version){.tombstone = true}, 0);
+    }
 }
 
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,

@@ -22,6 +22,7 @@
 #include "storage/state/index/build.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/policy/dictionaries.h"
+#include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/policy_effects.h"
 
 /* In PolicyChangeResponse. BackupAdoptResponse and IndexChangeResponse have the same pending_id. */
@@ -47,6 +48,7 @@ struct step {
     uint64_t *revoked;       /* owned; NULL unless the command adds revocations */
     struct sr_policy policy; /* the one that is requested or carried out, and its settings */
     struct sr_policy_settings settings;
+    struct sr_hold_step holds;
     char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
     uint64_t pending_id; /* these three are for the response */
     uint32_t dictionary_version;
@@ -97,6 +99,7 @@ static void describe_action(const struct step *step, const char *operation,
     if (action->drop_index[0] != 0) {
         sr_audit_detail_text(description, "drop_index", action->drop_index);
     }
+    sr_hold_action_describe(step->store, action);
     for (size_t i = 0; i < action->n_clusters; i++) {
         sr_audit_detail(description, "adopt", "%016" PRIx64, action->clusters[i]);
     }
@@ -140,6 +143,14 @@ static void remove_action(struct step *step, const Strongroom__V1__PendingAction
     step->next.n_pending = kept;
 }
 
+static char *requester_of(struct step *step)
+{
+    const Strongroom__Command *command = step->command;
+    (void)snprintf(step->user, sizeof(step->user), SR_REQUESTER_USER_PREFIX "%s",
+                   command->user != NULL ? command->user->user : "");
+    return command->actor[0] != 0 ? command->actor : step->user;
+}
+
 /* Returns the new action, or NULL with step->error if the list is full. */
 static Strongroom__V1__PendingAction *add_action(struct step *step)
 {
@@ -149,11 +160,9 @@ static Strongroom__V1__PendingAction *add_action(struct step *step)
         step->error = SR_API_TOO_MANY_PENDING;
         return NULL;
     }
-    (void)snprintf(step->user, sizeof(step->user), SR_REQUESTER_USER_PREFIX "%s",
-                   command->user != NULL ? command->user->user : "");
     strongroom__v1__pending_action__init(action);
     action->id = step->pending_id = ++step->next.last_id;
-    action->requester = command->actor[0] != 0 ? command->actor : step->user;
+    action->requester = requester_of(step);
     action->time_ms = command->wall_ms;
     action->grace_period_ms = step->current->erasure.grace_period_ms;
     step->pending[step->next.n_pending++] = action;
@@ -191,6 +200,8 @@ static int replace_policy(struct step *step)
     step->next.settings = step->settings.request.settings;
     step->next.n_settings = step->settings.request.n_settings;
     step->next.version++;
+    sr_retention_follow(&step->holds.edit, &step->next, step->current, &step->policy,
+                        step->change->compact_revision);
     step->is_changed = true;
     return sr_policy_apply_effects(step->change, step->command, step->current, &step->policy,
                                    step->err);
@@ -232,6 +243,9 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
                               action->forced ? STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
                                              : STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE,
                               adopt);
+    }
+    if (action->release_hold != NULL || action->purge != NULL) {
+        return sr_hold_action_run(&step->holds, action, step->err);
     }
     if (!load(step, action->settings, action->n_settings) ||
         (step->error = sr_policy_check_effects(step->store, step->current, &step->policy)) !=
@@ -475,6 +489,59 @@ static int remove_dictionary(struct step *step,
     return SR_OK;
 }
 
+/* Returns the pending purge or release of @name, or NULL. */
+static const Strongroom__V1__PendingAction *find_named(const struct step *step,
+                                                       struct sr_bytes name, bool is_purge)
+{
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        if ((step->pending[i]->purge != NULL) == is_purge &&
+            sr_bytes_equal(sr_hold_action_name(step->pending[i]), name)) {
+            return step->pending[i];
+        }
+    }
+    return NULL;
+}
+
+static int place_hold(struct step *step, const Strongroom__V1__HoldRequest *request)
+{
+    SR_TRY(sr_hold_place(&step->holds, step->command, requester_of(step), step->err));
+    const Strongroom__V1__PendingAction *release =
+        find_named(step, sr_bytes_from(request->subject), false);
+    struct sr_audit_description *description = name_entry(step, "policy.hold");
+    sr_audit_describe(description, &request->base);
+    if (release != NULL && step->error == SR_API_NONE) {
+        remove_action(step, release);
+        sr_audit_detail(description, "canceled_action", "%" PRIu64, release->id);
+    }
+    return SR_OK;
+}
+
+/* Requests the release or purge @wanted. */
+static int request_named(struct step *step, const char *operation,
+                         Strongroom__V1__PendingAction wanted)
+{
+    struct sr_audit_description *description = name_entry(step, operation);
+    SR_TRY(sr_hold_action_check(&step->holds, &wanted, step->err));
+    if (step->error != SR_API_HOLD_NAME) {
+        sr_hold_action_describe(step->store, &wanted);
+    }
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    const Strongroom__V1__PendingAction *earlier =
+        find_named(step, sr_hold_action_name(&wanted), wanted.purge != NULL);
+    if (earlier != NULL) {
+        step->pending_id = earlier->id;
+    } else if (step->current->erasure.grace_period_ms == 0) {
+        return sr_hold_action_run(&step->holds, &wanted, step->err);
+    } else if (add_action(step) != NULL) {
+        step->added.release_hold = wanted.release_hold;
+        step->added.purge = wanted.purge;
+    }
+    sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
+    return SR_OK;
+}
+
 static void request_adoption(struct step *step, const Strongroom__BackupAdopt *adopt)
 {
     for (size_t i = 0; i < step->next.n_pending; i++) {
@@ -580,6 +647,14 @@ static int dispatch(struct step *step)
         step->error = SR_API_POLICY_UNKNOWN;
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_APPLY) {
         return apply_policy(step, change->apply);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_HOLD) {
+        return place_hold(step, change->hold);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD) {
+        return request_named(step, "policy.release_hold",
+                             (Strongroom__V1__PendingAction){.release_hold = change->release_hold});
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE) {
+        return request_named(step, "policy.purge",
+                             (Strongroom__V1__PendingAction){.purge = change->purge});
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         return apply_elapse(step, change->elapse);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY) {
@@ -620,6 +695,7 @@ static void step_close(struct step *step)
     sr_index_editor_free(step->indexes);
     sr_policy_settings_close(&step->settings);
     sr_policy_close(&step->policy);
+    sr_retention_edit_close(&step->holds.edit);
 }
 
 int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
@@ -634,6 +710,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                         .command = command,
                         .current = old->version > 0 ? sr_policy_current(store) : &defaults,
                         .next = *old,
+                        .holds = {.change = change, .next = &step.next, .error = &step.error},
                         .err = err};
     step.next.pending = step.pending;
     step.next.n_pending = 0;

@@ -11,6 +11,7 @@
 #include "storage/state/auth/users_state.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/policy/dictionaries.h"
+#include "storage/state/policy/retention_edit.h"
 
 /* Offsets in PolicyChange.random. */
 enum { RANDOM_SALT = 0, RANDOM_EPOCH_KEY = 32, RANDOM_LINEAGE = 64, RANDOM_PART_BYTES = 32 };
@@ -58,6 +59,11 @@ enum sr_api_error sr_policy_check_effects(struct sr_store *store, const struct s
             !sr_policy_lists(to->erasure.subjects, to->erasure.subjects_count, text)) {
             error = SR_API_POLICY_DROPS_SUBJECTS;
         }
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *current =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    if (!sr_retention_fits(current, to)) {
+        return SR_API_POLICY_INVALID;
     }
     if (!sr_dictionaries_exist(store, from, to)) {
         return SR_API_DICTIONARY_MISSING;

@@ -41,11 +41,12 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
                     are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         const Strongroom__V1__PendingAction *action = state->pending[i];
-        is_valid =
-            action->elapsed_ms <= action->grace_period_ms &&
-            (action->n_settings > 0) + (action->n_clusters > 0) + (action->drop_index[0] != 0) ==
-                1 &&
-            are_valid(action->settings, action->n_settings);
+        is_valid = action->elapsed_ms <= action->grace_period_ms &&
+                   (action->n_settings > 0) + (action->n_clusters > 0) +
+                           (action->drop_index[0] != 0) + (action->release_hold != NULL) +
+                           (action->purge != NULL) ==
+                       1 &&
+                   are_valid(action->settings, action->n_settings);
     }
     for (size_t i = 0; is_valid && i < state->n_indexes; i++) {
         is_valid = sr_index_is_valid(state->indexes[i]);
@@ -68,6 +69,10 @@ void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
         next.n_revoked = old->n_revoked;
         next.indexes = old->indexes;
         next.n_indexes = old->n_indexes;
+        next.retained = old->retained;
+        next.n_retained = old->n_retained;
+        next.holds = old->holds;
+        next.n_holds = old->n_holds;
     }
     sr_buf_clear(out);
     sr_message_append(out, &next.base);

@@ -34,8 +34,9 @@ uint64_t sr_store_policy_version(struct sr_store *store);
 void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store);
 /* Whether @state is missing, or belongs to the cluster from which this one was created. */
 bool sr_policy_needs_init(const struct sr_store *store, const Strongroom__V1__PolicyState *state);
-/* Replaces @out with a state that has only the revocations of the state @packed, which may be empty
- * or borrow from @out. A cluster that starts from it takes its initial policy. */
+/* Replaces @out with a state that has only the revocations, retained patterns, and holds of the
+ * state @packed, which may be empty or borrow from @out. A cluster that starts from it takes its
+ * initial policy. */
 void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out);
 
 /* ---- Apply thread ---- */

@@ -25,6 +25,7 @@ def method(channel, path, request):
 def call(channel, request, **options):
     name = request.DESCRIPTOR.name.removesuffix("Request")
     path = {"Erase": "/strongroom.v1.Erasure/Erase", "ErasureStatus": "/strongroom.v1.Erasure/Status",
+            "Compaction": "/etcdserverpb.KV/Compact",
             "ErasureQuery": "/strongroom.v1.Erasure/Query", "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
     if request.DESCRIPTOR.file.name == "proto/index.proto":
         path = "/strongroom.v1.Index/" + name.removeprefix("Index")

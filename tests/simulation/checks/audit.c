@@ -31,6 +31,13 @@ void audit_init(struct world *world)
     world->config.policy.audit.read_prefixes = reads;
     world->config.policy.audit.read_prefixes_count =
         world->config.policy.audit.enabled && world_chance(world, 3);
+    /* The registers keep their history (retention.c), and so do the subjects until their erasure.
+     */
+    static char registers[] = "r";
+    static char subjects[] = ERASURES_PREFIX;
+    static struct sr_retention_rule rules[] = {{registers, 1000}, {subjects, 1000}};
+    world->config.policy.storage.retention = rules;
+    world->config.policy.storage.retention_count = world->options.seed % 3 != 0 ? 2 : 0;
     /* Some of the audited runs also compress the registers with a dictionary. */
     static char keys[] = "r";
     static struct sr_dictionary_rule rule = {.keys = keys, .name = keys, .version = 1};

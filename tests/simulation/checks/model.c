@@ -259,8 +259,15 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
         break;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         change_erasure(model, command->erasure);
-        break;
+        /* Its purge marker makes a revision, even without a record. */
+        model->revision +=
+            command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
+        return;
     case STRONGROOM__COMMAND__OPERATION_POLICY: /* the initial one, and then its dictionary */
+        if (model->policy_revision == 0) {
+            model->policy_revision = model->revision;
+            model->policy_compacted = model->compacted;
+        }
         model->has_dictionary |=
             command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY;
         model->key_epoch +=

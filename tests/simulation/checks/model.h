@@ -47,6 +47,8 @@ struct model {
     struct model_table leases; /* number 0: it has ended */
     struct model_table requests;
     bool has_dictionary;
+    int64_t policy_revision;  /* at which the policy took effect; 0: it has not */
+    int64_t policy_compacted; /* the compact revision then */
     uint32_t key_epoch;
     uint32_t rotated_epoch;    /* that got the last new epoch key */
     uint64_t older_keys;       /* bit set of the subjects with a key from before that epoch */
@@ -60,6 +62,8 @@ void model_apply(struct world *world, uint64_t term, struct sr_bytes packed);
 /* Checks that @member is at the model's revision after it has applied an entry. After a promotion,
  * the model adopts the member's. */
 void model_check(struct member *member);
+/* Checks that @member lists the retained history of the model (retention.c). */
+void model_check_history(struct member *member);
 /* Whether @key is in [@begin, @end) or, if @end is empty, equals @begin. */
 bool model_is_within(const char *key, struct sr_bytes begin, struct sr_bytes end);
 

@@ -275,6 +275,9 @@ void member_state_flush(struct member *member)
     world_trace(member->world, "member %zu flushes to %llu", member->at + 1,
                 (unsigned long long)sr_store_durable_index(member->store));
     member_api_flushed(member);
+    if (member_has_clients(member)) {
+        model_check_history(member);
+    }
     member->has_stored_all_members |= member->record.published + 1 == 1u << member->world->count &&
                                       sr_store_durable_index(member->store) >= member->record.index;
     if (sr_store_compaction_pending(member->store)) {

@@ -337,3 +337,13 @@ class AsyncClient(AsyncDriver):
     async def erasure(self, subject: Data, *, timeout: float | None = None) -> Erasure:
         """Returns the state of a subject's erasure."""
         return erasure_of(*await self._call(_native.ERASE_STATUS, subject, timeout=timeout))
+
+    async def hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+                   timeout: float | None = None) -> None:
+        """Places a legal hold, which blocks or cancels the subject's erasure, and retains its history. For administrators."""
+        await self._call(_native.HOLD, subject, reason, timeout=timeout, repeat=repeat)
+
+    async def release_hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+                           timeout: float | None = None) -> int:
+        """Requests the end of a hold. Returns the ID of the pending action, or 0 if the hold has ended."""
+        return int(await self._call(_native.HOLD_RELEASE, subject, reason, timeout=timeout, repeat=repeat))

@@ -67,6 +67,8 @@ BLOB_FINISH: int
 FIND: int
 ERASE: int
 ERASE_CANCEL: int
+HOLD: int
+HOLD_RELEASE: int
 ERASE_STATUS: int
 AWAIT_PROMOTION: int  # raises Replaced; only one may wait
 PREFIX: int

@@ -337,3 +337,13 @@ class Client(SyncDriver):
     def erasure(self, subject: Data, *, timeout: float | None = None) -> Erasure:
         """Returns the state of a subject's erasure."""
         return erasure_of(*self._call(_native.ERASE_STATUS, subject, timeout=timeout))
+
+    def hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+                   timeout: float | None = None) -> None:
+        """Places a legal hold, which blocks or cancels the subject's erasure, and retains its history. For administrators."""
+        self._call(_native.HOLD, subject, reason, timeout=timeout, repeat=repeat)
+
+    def release_hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+                           timeout: float | None = None) -> int:
+        """Requests the end of a hold. Returns the ID of the pending action, or 0 if the hold has ended."""
+        return int(self._call(_native.HOLD_RELEASE, subject, reason, timeout=timeout, repeat=repeat))

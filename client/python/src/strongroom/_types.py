@@ -102,8 +102,9 @@ class Erasure(NamedTuple):
     time: datetime.datetime | None  #: when the subject was hidden or deleted
     due: datetime.datetime | None  #: when the grace period ends
     records: int
+    held: bool  #: a legal hold blocks it
 
 
-def erasure_of(state: int, time_ms: int, due_ms: int, records: int) -> Erasure:
+def erasure_of(state: int, time_ms: int, due_ms: int, records: int, held: bool) -> Erasure:
     return Erasure(ErasureState(state), time_of(time_ms) if time_ms else None, time_of(due_ms) if due_ms else None,
-                   records)
+                   records, held)

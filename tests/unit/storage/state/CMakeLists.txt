@@ -10,6 +10,7 @@ strongroom_test(subject_sweep erasure/test_sweep.c sr_archive LABELS single-thre
 strongroom_test(key_copies erasure/test_key_copies.c sr_archive LABELS single-threaded)
 strongroom_test(hidden erasure/test_hidden.c sr_archive LABELS single-threaded)
 strongroom_test(state_history history/test_history.c sr_archive LABELS single-threaded)
+strongroom_test(retained_history history/test_retention.c sr_archive LABELS single-threaded)
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)
 strongroom_test(state_index index/test_index.c sr_archive LABELS single-threaded)
 strongroom_test(range kv/test_range.c sr_archive LABELS single-threaded)

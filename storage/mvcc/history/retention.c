@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Matches keys against retained patterns, legal holds, and purge markers.
+ */
+#include "storage/mvcc/history/retention.h"
+
+#include "proto/internal_key.h"
+#include "proto/message.h"
+#include "proto/shared.h"
+#include "proto/subject.h"
+#include "proto/subjects.pb-c.h"
+#include "storage/mvcc/store_internal.h"
+
+static int64_t smaller(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static size_t common_size(struct sr_bytes a, struct sr_bytes b)
+{
+    size_t size = 0;
+    while (size < a.size && size < b.size && a.data[size] == b.data[size]) {
+        size++;
+    }
+    return size;
+}
+
+/* ---- Patterns and holds ---- */
+
+size_t sr_holds_up_to(const Strongroom__V1__PolicyState *policy, struct sr_bytes key)
+{
+    size_t low = 0;
+    for (size_t high = policy != NULL ? policy->n_holds : 0; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (sr_bytes_compare(sr_bytes_from(policy->holds[middle]->subject), key) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* No subject is a prefix of another, so only the last one up to @key can match. */
+const Strongroom__V1__LegalHold *sr_hold_of(const Strongroom__V1__PolicyState *policy,
+                                            struct sr_bytes key)
+{
+    size_t count = sr_holds_up_to(policy, key);
+    const Strongroom__V1__LegalHold *hold = count > 0 ? policy->holds[count - 1] : NULL;
+    return hold != NULL && common_size(sr_bytes_from(hold->subject), key) == hold->subject.len
+               ? hold
+               : NULL;
+}
+
+int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_bytes key)
+{
+    if (!sr_retains_any(policy) || sr_key_is_internal(key)) {
+        return SR_NOT_RETAINED;
+    }
+    const Strongroom__V1__LegalHold *hold = sr_hold_of(policy, key);
+    int64_t from = hold != NULL ? hold->revision : SR_NOT_RETAINED;
+    for (size_t i = 0; i < policy->n_retained; i++) {
+        if (sr_subject_size(policy->retained[i]->keys, key) > 0) {
+            from = smaller(from, policy->retained[i]->revision);
+        }
+    }
+    return from;
+}
+
+int64_t sr_released_from(const Strongroom__V1__PolicyState *before,
+                         const Strongroom__V1__PolicyState *after)
+{
+    int64_t from = SR_NOT_RETAINED;
+    if (before == NULL || before == after) {
+        return from;
+    }
+    for (size_t i = 0; i < before->n_retained; i++) {
+        const Strongroom__V1__RetainedKeys *pattern = before->retained[i];
+        if (sr_retained_from(after, sr_bytes_of(pattern->keys)) > pattern->revision) {
+            from = smaller(from, pattern->revision);
+        }
+    }
+    for (size_t i = 0; i < before->n_holds; i++) {
+        const Strongroom__V1__LegalHold *hold = before->holds[i];
+        if (sr_retained_from(after, sr_bytes_from(hold->subject)) > hold->revision) {
+            from = smaller(from, hold->revision);
+        }
+    }
+    return from;
+}
+
+/* ---- Purge markers ---- */
+
+bool sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out)
+{
+    sr_buf_append(out, SR_INTERNAL_PREFIX, SR_INTERNAL_PREFIX_BYTES);
+    sr_buf_append_u8(out, (uint8_t)kind);
+    sr_buf_append(out, name.data, name.size);
+    return out->size <= SR_KEY_BYTES_MAX;
+}
+
+bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret)
+{
+    const size_t head = SR_INTERNAL_PREFIX_BYTES + 1;
+    uint8_t kind = key.size > head && sr_key_is_internal(key) ? key.data[head - 1] : 0;
+    if (kind != SR_PURGE_KEY && kind != SR_PURGE_SUBJECT) {
+        return false;
+    }
+    ret->begin = (struct sr_bytes){key.data + head, key.size - head};
+    if (kind == SR_PURGE_SUBJECT) {
+        sr_buf_append(end, ret->begin.data, ret->begin.size - 1);
+        sr_buf_append_u8(end, '/' + 1);
+    }
+    ret->end = sr_buf_bytes(end);
+    return true;
+}
+
+/* Raises @last to the revision of the last marker for @name up to @revision. */
+static int find_marker(struct sr_view *view, enum sr_purge_kind kind, struct sr_bytes name,
+                       int64_t revision, int64_t *last, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
+    struct sr_version marker;
+    if (name.size == 0 || !sr_purge_marker(kind, name, &key)) {
+        return SR_OK;
+    }
+    int status = sr_view_get_any(view, sr_buf_bytes(&key), revision, &marker, err);
+    if (status == SR_OK && marker.mod_revision > *last) {
+        *last = marker.mod_revision;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* ---- Views ---- */
+
+static const void *message_for(const struct sr_view *view, enum sr_system_record_id id)
+{
+    return view == view->store->writer ? sr_system_record_current(view->store, id)
+                                       : sr_system_record_message(view->store, id);
+}
+
+const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view)
+{
+    return message_for(view, SR_SYSTEM_POLICY);
+}
+
+int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
+                       struct sr_err *err)
+{
+    SR_SHARED const Strongroom__ErasureState *erasure = message_for(view, SR_SYSTEM_ERASURE);
+    *ret = -1;
+    for (size_t i = 0; i < erasure->n_patterns; i++) {
+        struct sr_bytes subject = {key.data, sr_subject_size(erasure->patterns[i]->text, key)};
+        SR_TRY(find_marker(view, SR_PURGE_SUBJECT, subject, revision, ret, err));
+    }
+    return find_marker(view, SR_PURGE_KEY, key, revision, ret, err);
+}
+
+/* A marker is removed after the versions that it purges, so its absence reveals none. */
+int sr_key_compact_revision(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
+                            struct sr_bytes key, int64_t *revision, struct sr_err *err)
+{
+    int64_t from = sr_retained_from(policy, key);
+    int64_t purged;
+    if (from < *revision) {
+        SR_TRY(sr_view_last_purge(view, key, *revision, &purged, err));
+        *revision = purged > from ? purged : from;
+    }
+    return SR_OK;
+}
+
+int sr_check_retained(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
+                      int64_t compact_revision, struct sr_bytes key,
+                      const struct sr_version *version, struct sr_err *err)
+{
+    struct sr_version newest;
+    if (version->mod_revision >= compact_revision) {
+        return SR_OK;
+    }
+    SR_TRY(sr_key_compact_revision(view, policy, key, &compact_revision, err));
+    if (version->mod_revision > compact_revision) {
+        return SR_OK;
+    }
+    if (version->tombstone) {
+        return SR_NOT_FOUND;
+    }
+    int status = sr_view_get_any(view, key, compact_revision, &newest, err);
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: in the log but not in the index",
+                          (long long)version->mod_revision);
+    }
+    SR_TRY(status);
+    return newest.mod_revision == version->mod_revision ? SR_OK : SR_NOT_FOUND;
+}
+
+int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
+                           const struct sr_version *version, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    return sr_check_retained(view, policy, view->state.compact_revision, key, version, err);
+}
+
+/* Returns a prefix of all @keys. */
+static struct sr_bytes prefix_of(const struct sr_interval *keys)
+{
+    if (sr_interval_is_single(keys)) {
+        return keys->begin;
+    }
+    size_t size = sr_interval_is_open_ended(keys) ? 0 : common_size(keys->begin, keys->end);
+    bool ends_prefix = size < keys->begin.size && size + 1 == keys->end.size &&
+                       keys->end.data[size] == keys->begin.data[size] + 1;
+    return (struct sr_bytes){keys->begin.data, size + ends_prefix};
+}
+
+bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,
+                           int64_t revision)
+{
+    if (!sr_view_lacks_revision(view, revision)) {
+        return false;
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    return revision < sr_retained_from(policy, prefix_of(keys)) ||
+           sr_timeline_skips(&view->state.timeline, revision);
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which versions a compaction removes (decision 0177). Each key has its own compact
+ * revision:
+ *
+ *    the store's;
+ *    or, if a retained pattern or a legal hold matches, the one from when that began;
+ *    or, if it is later, that of the last purge marker that the store's compact revision has
+ * reached.
+ *
+ * It never decreases, and depends only on replicated state. So members agree on what can be read,
+ * however far each has removed versions. Any thread. A NULL @policy retains nothing.
+ */
+#ifndef SR_STORAGE_MVCC_HISTORY_RETENTION_H
+#define SR_STORAGE_MVCC_HISTORY_RETENTION_H
+
+#include "proto/policy.pb-c.h"
+#include "storage/mvcc/mvcc.h"
+
+#define SR_NOT_RETAINED INT64_MAX
+
+static inline bool sr_retains_any(const Strongroom__V1__PolicyState *policy)
+{
+    return policy != NULL && policy->n_retained + policy->n_holds > 0;
+}
+
+/* Returns how many held subjects sort at or before @key. */
+size_t sr_holds_up_to(const Strongroom__V1__PolicyState *policy, struct sr_bytes key);
+/* Returns the hold on the subject of @key, or NULL. */
+const Strongroom__V1__LegalHold *sr_hold_of(const Strongroom__V1__PolicyState *policy,
+                                            struct sr_bytes key);
+/* Returns the revision from which @policy retains all keys that start with the key or pattern @key,
+ * or SR_NOT_RETAINED. */
+int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_bytes key);
+/* Returns the first revision of the history that @before retains and @after does not, or
+ * SR_NOT_RETAINED. */
+int64_t sr_released_from(const Strongroom__V1__PolicyState *before,
+                         const Strongroom__V1__PolicyState *after);
+
+/* ---- Purge markers: tombstones of internal keys, which name a record or a subject ---- */
+
+enum sr_purge_kind { SR_PURGE_KEY = 'K', SR_PURGE_SUBJECT = 'P' };
+
+/* Sets the empty @out to the key of the marker for @name. False: that is too long. */
+bool sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out);
+/* Whether @key is a marker's. If so, @ret gets the purged keys, and borrows from @key and the empty
+ * @end. */
+bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret);
+
+/* ---- In a view. An error means that the store has failed. ---- */
+
+/* Returns a reference to the policy state (proto/shared.h). It may be newer than @view, which then
+ * has more versions than it needs. */
+const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view);
+/* Sets @ret to the revision of the last marker for @key or its subject up to @revision, or to -1.
+ */
+int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
+                       struct sr_err *err);
+/* Replaces the store's compact revision in @revision by that of @key. */
+int sr_key_compact_revision(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
+                            struct sr_bytes key, int64_t *revision, struct sr_err *err);
+/* SR_NOT_FOUND, without @err: a compaction to @compact_revision removes @version. */
+int sr_check_retained(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
+                      int64_t compact_revision, struct sr_bytes key,
+                      const struct sr_version *version, struct sr_err *err);
+/* The same, with the policy and the compact revision of @view. */
+int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
+                           const struct sr_version *version, struct sr_err *err);
+/* As sr_view_lacks_revision, but false if all of @keys are retained. A read at a compacted revision
+ * must then omit purged versions, by sr_view_check_retained. */
+bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,
+                           int64_t revision);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Validates and carries out the requests for legal holds and purges.
+ */
+#include "storage/state/policy/hold_command.h"
+
+#include "proto/command.h"
+#include "proto/internal_key.h"
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/apply_internal.h"
+
+static enum sr_api_error check_request(struct sr_bytes name, const char *reason)
+{
+    return name.size == 0 || name.size > SR_HOLD_NAME_BYTES_MAX || sr_key_is_internal(name)
+               ? SR_API_HOLD_NAME
+           : reason[0] == 0 || strlen(reason) > SR_ERASURE_TEXT_BYTES_MAX ? SR_API_ERASURE_REASON
+                                                                          : SR_API_NONE;
+}
+
+/* The cancellation gets an audit entry of its own. */
+static int cancel_erasure(struct sr_hold_step *step, Strongroom__Command part, struct sr_err *err)
+{
+    Strongroom__ErasureErase cancel = STRONGROOM__ERASURE_ERASE__INIT;
+    cancel.subject = step->edit.hold.subject;
+    cancel.reason = step->edit.hold.reason;
+    cancel.requester = step->edit.hold.requester;
+    cancel.random = (ProtobufCBinaryData){SR_KEY_BYTES, part.policy->random.data};
+    Strongroom__ErasureChange erasure = SR_ERASURE_CHANGE(CANCEL, cancel, &cancel);
+    part.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
+    part.erasure = &erasure;
+    SR_TRY(sr_erasure_apply(step->change, &erasure, part.wall_ms, &(struct sr_reply){0},
+                            step->error, err));
+    if (*step->error == SR_API_NONE) {
+        SR_TRY(sr_audit_after(step->change->store, &part, SR_API_NONE, err));
+        sr_audit_before(step->change->store);
+    }
+    return SR_OK;
+}
+
+int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command, char *requester,
+                  struct sr_err *err)
+{
+    Strongroom__V1__LegalHold *hold = &step->edit.hold;
+    strongroom__v1__legal_hold__init(hold);
+    hold->subject = command->policy->hold->subject;
+    hold->reason = command->policy->hold->reason;
+    hold->requester = requester;
+    hold->time_ms = command->wall_ms;
+    struct sr_bytes subject = sr_bytes_from(hold->subject);
+    *step->error = check_request(subject, hold->reason);
+    if (*step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    if (sr_subject_patterns_match(step->change->patterns, subject, UINT32_MAX) != subject.size) {
+        *step->error = SR_API_NOT_A_SUBJECT;
+    } else if (memmem(subject.data, subject.size, "*/", 2) != NULL) {
+        *step->error = SR_API_HOLD_NAME; /* it would seem to cover a retained pattern */
+    } else if (!sr_retention_hold(&step->edit, step->next, step->change->compact_revision)) {
+        *step->error = SR_API_TOO_MANY_HOLDS;
+    } else if (sr_view_find_hidden(step->change->view, subject) != NULL) {
+        SR_TRY(cancel_erasure(step, *command, err));
+    }
+    struct sr_change change = *step->change;
+    if (*step->error == SR_API_NONE && change.store->apply.revision == change.base_revision) {
+        /* This purges nothing. Without a new revision, no incremental backup might follow. */
+        sr_change_purge(&change, SR_PURGE_KEY, sr_bytes_of(""));
+    }
+    return sr_change_end(&change, err);
+}
+
+struct sr_bytes sr_hold_action_name(const Strongroom__V1__PendingAction *action)
+{
+    return action->purge != NULL          ? sr_bytes_from(action->purge->key)
+           : action->release_hold != NULL ? sr_bytes_from(action->release_hold->subject)
+                                          : (struct sr_bytes){0};
+}
+
+void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__PendingAction *action)
+{
+    struct sr_audit_description *description = &store->apply_context->audit.description;
+    struct sr_bytes name = sr_hold_action_name(action);
+    if (action->purge != NULL) {
+        sr_audit_detail_text(description, "purge", action->purge->reason);
+        sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, name, (struct sr_bytes){0});
+    } else if (action->release_hold != NULL) {
+        sr_audit_detail_text(description, "release_hold", action->release_hold->reason);
+        sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT, name);
+    }
+}
+
+int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
+                         struct sr_err *err)
+{
+    struct sr_bytes name = sr_hold_action_name(action);
+    const Strongroom__V1__LegalHold *hold = sr_hold_of(step->next, name);
+    *step->error = check_request(name, action->purge != NULL ? action->purge->reason
+                                                             : action->release_hold->reason);
+    if (*step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    if (action->purge == NULL) {
+        *step->error =
+            hold != NULL && hold->subject.len == name.size ? SR_API_NONE : SR_API_SUBJECT_NOT_HELD;
+        return SR_OK;
+    }
+    struct sr_version newest;
+    int status = sr_view_get_any(step->change->view, name, INT64_MAX, &newest, err);
+    if (status == SR_OK) {
+        status = sr_view_check_retained(step->change->view, name, &newest, err);
+    }
+    *step->error = hold != NULL             ? SR_API_SUBJECT_HELD
+                   : status == SR_NOT_FOUND ? SR_API_KEY_NOT_FOUND
+                                            : SR_API_NONE;
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
+                       struct sr_err *err)
+{
+    SR_TRY(sr_hold_action_check(step, action, err));
+    if (*step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    if (action->purge == NULL) {
+        sr_retention_release(&step->edit, step->next, sr_hold_action_name(action));
+        return SR_OK;
+    }
+    struct sr_change change = *step->change; /* its revision ends before the state is installed */
+    sr_change_purge(&change, SR_PURGE_KEY, sr_hold_action_name(action));
+    SR_TRY(sr_change_end(&change, err));
+    /* Otherwise, a Range or a Watch at an earlier revision would still return the versions. */
+    return sr_compact(change.store, change.hash, sr_change_revision(&change), err);
+}

@@ -1,0 +1,470 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests retained history, legal holds, and purges, on two members that compact at different times.
+ */
+#include "proto/erasure.pb-c.h"
+#include "storage/mvcc/history/retention.h"
+#include "storage/mvcc/scrub.h"
+#include "storage/snapshot/format.h"
+#include "storage/snapshot/incremental.h"
+#include "storage/state/erasure/due.h"
+#include "storage/state/erasure/sweep.h"
+#include "storage/state/history/versions.h"
+#include "storage/state/kv/range.h"
+#include "tests/unit/storage/policy_commands.h"
+#include "tests/unit/storage/state/erasure/subject_commands.h"
+
+#define BASE               "cluster.administrators[0]=ada cluster.administrators[1]=bob erasure.subjects[0]=p/*/ "
+#define AT_ONCE            BASE "erasure.grace_period=0 "
+#define WAITING            BASE "erasure.grace_period=1s "
+#define RULE(keys, period) "storage.retention[0].keys=" keys " storage.retention[0].period=" period
+#define PEOPLE             RULE("p/*/", "8y")
+
+static struct sr_err failure;
+#define OK(call) fixture_ok(call, &failure)
+
+static Strongroom__Command *hold(const char *subject)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_HOLD);
+    command->policy->hold = commands_alloc(sizeof(*command->policy->hold));
+    strongroom__v1__hold_request__init(command->policy->hold);
+    command->policy->hold->subject = data_of(subject);
+    command->policy->hold->reason = command->actor;
+    return command;
+}
+
+static Strongroom__Command *release(const char *subject)
+{
+    Strongroom__Command *command = hold(subject);
+    command->policy->change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD;
+    return command;
+}
+
+static Strongroom__Command *purge(const char *key)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE);
+    command->policy->purge = commands_alloc(sizeof(*command->policy->purge));
+    strongroom__v1__purge_request__init(command->policy->purge);
+    command->policy->purge->key = data_of(key);
+    command->policy->purge->reason = command->actor;
+    return command;
+}
+
+static void write_versions(struct fixture *fixture, const char *key, int count)
+{
+    for (int i = 0; i < count; i++) {
+        applied(fixture, encrypted(fixture, put_text(key, "v")));
+    }
+}
+
+static void compact_all(struct fixture *fixture)
+{
+    applied(fixture, compact(applied(fixture, put_text("other", "v"))));
+    fixture_finish_compaction(fixture);
+}
+
+/* Only its numbers are valid. */
+static const Strongroom__V1__HistoryResponse *history(struct fixture *fixture, const char *key)
+{
+    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+    enum sr_api_error error;
+    request.key = data_of(key);
+    request.with_values = true;
+    OK(sr_view_open(fixture->store, &view, &failure));
+    OK(sr_versions_list(&request, view, false, &body, &error, &failure));
+    return unpack_response(&body, &strongroom__v1__history_response__descriptor);
+}
+
+/* Returns the number of keys at @revision, or -1 if that is compacted. */
+static int64_t count_at(struct fixture *fixture, const char *key, const char *end, int64_t revision)
+{
+    Etcdserverpb__RangeRequest *request = range_request(key, end);
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+    enum sr_api_error error = SR_API_NONE;
+    request->revision = revision;
+    request->limit = 1;
+    struct sr_range *range = sr_range_new(request);
+    sr_range_read_retained(range, true);
+    OK(sr_view_open(fixture->store, &view, &failure));
+    int status;
+    while ((status = sr_range_step(range, view, 1, &error, &failure)) == SR_AGAIN) {
+    }
+    if (error != SR_API_COMPACTED) {
+        OK(status);
+        sr_range_pack(range, &body);
+    }
+    sr_range_free(range);
+    const Etcdserverpb__RangeResponse *response =
+        unpack_response(&body, &etcdserverpb__range_response__descriptor);
+    return status == SR_OK ? response->count : -1;
+}
+
+struct summary {
+    size_t versions; /* without internal keys */
+    uint8_t hash[SR_SNAPSHOT_HASH_BYTES];
+};
+
+/* Reads a snapshot, without advancing the compaction. */
+static struct summary snapshot_of(struct fixture *fixture)
+{
+    SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    struct summary summary = {0};
+    while (sr_store_freeze(fixture->store, true)) {
+        OK(sr_store_flush_part(fixture->store, true, 0, &failure));
+    }
+    OK(sr_snapshot_reader_open(fixture->store, &reader, &failure));
+    while (!chunk.last) {
+        OK(sr_snapshot_reader_next(reader, &chunk, &failure));
+        struct sr_reader items = sr_reader_of(chunk.data.data + 1, chunk.data.size - 1);
+        while (chunk.data.data[0] == SR_SNAPSHOT_VERSIONS && sr_reader_left(&items) > 0) {
+            struct sr_snapshot_version item;
+            OK(sr_snapshot_version_read(&items, &item, &failure));
+            summary.versions += !sr_key_is_internal(item.key);
+        }
+    }
+    memcpy(summary.hash, chunk.content, sizeof(summary.hash));
+    return summary;
+}
+
+/* ---- The model ---- */
+
+enum { KEYS = 5, STEPS = 1000 };
+
+struct model {
+    struct fixture *eager, *lazy;
+    uint64_t seed;
+    int64_t revision, compacted;
+    int64_t rule, holds[2]; /* where their history begins, or SR_NOT_RETAINED */
+    struct record {
+        char key[700];
+        int64_t events[STEPS];     /* revisions; negative for a delete */
+        size_t first, count;       /* those before the first are removed */
+        bool is_purged[STEPS + 2]; /* by revision */
+        int64_t erased, compacted;
+    } records[KEYS]; /* two for each subject, and one without */
+};
+
+static bool apply_both(struct model *model, Strongroom__Command *plain)
+{
+    const Strongroom__Command *command = encrypted(model->eager, plain);
+    enum sr_api_error error = apply(model->eager, command)->error;
+    assert_int_equal(apply(model->lazy, command)->error, error);
+    model->revision = sr_store_revision(model->eager->store);
+    return error == SR_API_NONE;
+}
+
+static void note_delete(const struct model *model, struct record *record)
+{
+    if (record->count > 0 && record->events[record->count - 1] > 0) {
+        record->events[record->count++] = -model->revision;
+    }
+}
+
+static int64_t retained_from(const struct model *model, size_t key)
+{
+    int64_t from = model->compacted;
+    from = key < 4 && model->rule < from ? model->rule : from;
+    return key < 4 && model->holds[key / 2] < from ? model->holds[key / 2] : from;
+}
+
+static void random_step(struct model *model)
+{
+    uint64_t kind = fixture_random(&model->seed) % 60;
+    size_t key = fixture_random(&model->seed) % (kind < 52 ? KEYS : 4);
+    struct record *record = &model->records[key];
+    const char *subject = key < 2 ? "p/0/" : "p/1/";
+    bool is_held = key < 4 && model->holds[key / 2] != SR_NOT_RETAINED;
+    if (kind < 32) {
+        assert_true(apply_both(model, put_text(record->key, "v")));
+        record->events[record->count++] = model->revision;
+    } else if (kind < 42) {
+        assert_true(apply_both(model, del(delete_request(record->key, ""))));
+        note_delete(model, record);
+    } else if (kind < 49) {
+        int64_t revision = model->revision - (int64_t)(key * key);
+        model->compacted =
+            revision > 0 && apply_both(model, compact(revision)) ? revision : model->compacted;
+    } else if (kind < 52) {
+        bool is_possible = !is_held && record->first < record->count;
+        assert_int_equal(apply_both(model, purge(record->key)), is_possible);
+        record->is_purged[model->revision] |= is_possible;
+        model->compacted = is_possible ? model->revision : model->compacted;
+    } else if (kind < 55) {
+        assert_int_equal(apply_both(model, erase(subject)), !is_held);
+        for (size_t i = key / 2 * 2; !is_held && i <= (key | 1); i++) {
+            note_delete(model, &model->records[i]);
+            model->records[i].is_purged[model->revision] = true;
+            model->records[i].erased = model->revision;
+        }
+    } else if (kind < 59) {
+        assert_true(apply_both(model, is_held ? release(subject) : hold(subject)));
+        model->holds[key / 2] = is_held ? SR_NOT_RETAINED : retained_from(model, key);
+    } else {
+        bool adds = model->rule == SR_NOT_RETAINED;
+        assert_true(apply_both(model, policy_apply("ada", adds ? AT_ONCE PEOPLE : AT_ONCE)));
+        model->rule = adds ? model->compacted : SR_NOT_RETAINED;
+    }
+}
+
+/* Removes versions at once, and for good. */
+static void compact_model(struct model *model, size_t key)
+{
+    struct record *record = &model->records[key];
+    record->compacted = model->compacted;
+    while (record->compacted > retained_from(model, key) && !record->is_purged[record->compacted]) {
+        record->compacted--;
+    }
+    for (; record->first < record->count; record->first++) {
+        const int64_t *event = &record->events[record->first];
+        if (*event < 0
+                ? -*event > record->compacted || -*event == model->compacted
+                : record->first + 1 == record->count || llabs(event[1]) > record->compacted) {
+            break;
+        }
+    }
+}
+
+static void compare(struct model *model, struct fixture *fixture, size_t key)
+{
+    const struct record *record = &model->records[key];
+    const Strongroom__V1__HistoryResponse *page = history(fixture, record->key);
+    int64_t at = model->revision - (int64_t)(fixture_random(&model->seed) % 60) % model->revision;
+    int64_t then = 0;
+    size_t listed = 0;
+    for (size_t i = record->count;
+         i-- > record->first && llabs(record->events[i]) > record->erased;) {
+        int64_t event = record->events[i];
+        then = then == 0 && llabs(event) <= at ? event : then;
+        if (event > 0 || -event > record->compacted) {
+            assert_true(listed < page->n_versions);
+            assert_int_equal(page->versions[listed++]->kv->mod_revision, llabs(event));
+        }
+    }
+    assert_int_equal(page->n_versions, listed);
+    assert_int_equal(count_at(fixture, record->key, "", at),
+                     at < retained_from(model, key) ? -1 : then > 0);
+}
+
+static void history_equals_a_model_however_far_a_member_has_compacted(void **state)
+{
+    struct fixture lazy;
+    static struct model model = {.seed = 51,
+                                 .compacted = -1,
+                                 .rule = -1,
+                                 .holds = {SR_NOT_RETAINED, SR_NOT_RETAINED},
+                                 .records = {{.key = "p/0/a"},
+                                             {.key = "p/0/a/b"},
+                                             {.key = "p/1/"},
+                                             {.key = "p/1/"},
+                                             {.key = "lock"}}};
+    memset(model.records[3].key + 4, 'x', 600);
+    fixture_init(&lazy);
+    fixture_open(&lazy);
+    model.eager = *state;
+    model.lazy = &lazy;
+    assert_true(apply_both(&model, policy_init(AT_ONCE PEOPLE)));
+    for (int step = 0; step < STEPS; step++) {
+        size_t versions = 0;
+        random_step(&model);
+        for (size_t key = 0; key < KEYS; key++) {
+            compact_model(&model, key);
+            compare(&model, model.eager, key);
+            compare(&model, &lazy, key);
+            versions += model.records[key].count - model.records[key].first;
+        }
+        if (step % 4 == 0) {
+            fixture_finish_compaction(model.eager); /* so its snapshot has all that it stores */
+            struct summary summaries[] = {snapshot_of(model.eager), snapshot_of(&lazy)};
+            assert_int_equal(summaries[0].versions, versions);
+            assert_memory_equal(summaries[0].hash, summaries[1].hash, SR_SNAPSHOT_HASH_BYTES);
+            OK(sr_store_flush_part(lazy.store, true, fixture_random(&model.seed) % 16, &failure));
+        }
+        if (step % 100 == 0) {
+            fixture_reopen(&lazy);
+        }
+    }
+    OK(sr_scrub_all(lazy.store, &failure));
+    assert_int_equal(teardown(&(void *){&lazy}), 0);
+}
+
+/* ---- Cases ---- */
+
+static void compaction_passes_retained_versions_once_and_purges_them_in_batches(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, policy_init(AT_ONCE PEOPLE));
+    write_versions(fixture, "p/1/a", 3000);
+    applied(fixture, del(delete_request("p/1/a", "")));
+    applied(fixture, hold("p/1/"));
+    compact_all(fixture);
+    int64_t passed = sr_store_compacted_to(fixture->store);
+
+    SR_AUTO(sr_sweep_close) struct sr_sweep sweep = {0};
+    OK(sr_sweep_scan(&sweep, fixture->store, &failure));
+    assert_int_equal(sweep.seen[0], 1); /* so the subject keeps its key */
+
+    applied(fixture, release("p/1/"));
+    applied(fixture, erase("p/1/"));
+    applied(fixture, compact(sr_store_revision(fixture->store)));
+    assert_int_equal(snapshot_of(fixture).versions, 1);
+    assert_int_equal(sr_store_compacted_to(fixture->store), passed - 1);
+    uint64_t batches = fixture->store->compaction.batches;
+    fixture_finish_compaction(fixture);
+    assert_int_equal(fixture->store->compaction.batches - batches, 2);
+    assert_int_equal(snapshot_of(fixture).versions, 1);
+}
+
+static void a_changed_pattern_keeps_the_history_that_is_still_covered(void **state)
+{
+    applied(*state, policy_init(AT_ONCE RULE("p/*/a", "1d")));
+    write_versions(*state, "p/1/a", 3);
+    write_versions(*state, "p/1/b", 3);
+    compact_all(*state);
+    assert_int_equal(count_at(*state, "p/1/a", "p/1/b", 2), 1);
+    assert_int_equal(count_at(*state, "p/1/a", "p/1/b0", 2), -1);
+    assert_int_equal(count_at(*state, "p/1/", "p/10", 2), -1);
+    const Strongroom__Command *steps[] = {
+        policy_apply("ada", AT_ONCE PEOPLE), policy_apply("ada", AT_ONCE RULE("*/1/a", "1d")),
+        hold("p/1/"), policy_apply("ada", AT_ONCE), release("p/1/")};
+    for (size_t i = 0; i < 5; i++) {
+        applied(*state, steps[i]);
+        compact_all(*state);
+        assert_int_equal(history(*state, "p/1/a")->n_versions, i < 4 ? 3 : 1);
+        assert_int_equal(snapshot_of(*state).versions, i < 4 ? 5 : 3);
+    }
+}
+
+static void a_hold_stops_what_is_pending_and_its_release_waits(void **state)
+{
+    applied(*state, policy_init(WAITING PEOPLE));
+    write_versions(*state, "p/1/a", 2);
+    applied(*state, purge("p/1/a"));
+    applied(*state, hide("p/1/"));
+    applied(*state, hold("p/1/"));
+    apply_fails(*state, policy_decide("bob", 1, true), SR_API_SUBJECT_HELD);
+    applied(*state, release("p/1/"));
+    applied(*state, hold("p/1/"));
+    apply_fails(*state, policy_decide("bob", 2, true), SR_API_ACTION_NOT_PENDING);
+    applied(*state, policy_elapse(0));
+    applied(*state, policy_elapse(5000));
+    applied(*state, release("p/1/"));
+    apply_fails(*state, policy_decide("ada", 3, true), SR_API_SECOND_APPROVER);
+    apply_fails(*state, hide("p/1/"), SR_API_SUBJECT_HELD);
+    apply_fails(*state, destroy("p/1/"), SR_API_SUBJECT_HELD);
+    apply_fails(*state, purge("p/1/a"), SR_API_SUBJECT_HELD);
+    applied(*state, policy_decide("bob", 3, true));
+
+    applied(*state, policy_apply("ada", WAITING RULE("p/*/", "7y")));
+    applied(*state, policy_decide("bob", 4, false));
+    applied(*state, policy_apply("ada", WAITING RULE("q/*/", "8y")));
+    applied(*state, policy_decide("bob", 5, false));
+    applied(*state, purge("p/1/a"));
+    compact_all(*state);
+    assert_int_equal(history(*state, "p/1/a")->n_versions, 4); /* hiding and showing rewrite it */
+    applied(*state, policy_elapse(0));
+    applied(*state, policy_elapse(1000));
+    assert_int_equal(history(*state, "p/1/a")->n_versions, 1);
+}
+
+static void a_release_does_not_hide_a_compaction_from_incremental_backups(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_incremental_reader *reader = NULL;
+    applied(fixture, policy_init(AT_ONCE));
+    struct sr_incremental_bounds bounds = {.since = applied(fixture, hold("p/1/"))};
+    write_versions(fixture, "lock", 3);
+    compact_all(fixture);
+    applied(fixture, release("p/1/"));
+    assert_int_equal(snapshot_of(fixture).versions, 2);
+    fixture_reopen(fixture);
+    assert_int_equal(sr_incremental_reader_open(fixture->store, bounds, &reader, &failure),
+                     SR_REJECTED);
+}
+
+static void holds_are_validated_and_bounded(void **state)
+{
+    char subject[SR_HOLD_NAME_BYTES_MAX];
+    applied(*state, policy_init(AT_ONCE));
+    apply_fails(*state, hold("p/1"), SR_API_NOT_A_SUBJECT);
+    apply_fails(*state, hold("p/*/"), SR_API_HOLD_NAME);
+    apply_fails(*state, release("p/1/"), SR_API_SUBJECT_NOT_HELD);
+    for (int i = 0; i <= 65; i++) {
+        (void)snprintf(subject, sizeof(subject), "p/%03990d/", i);
+        assert_int_equal(apply(*state, hold(subject))->error,
+                         i < 65 ? SR_API_NONE : SR_API_TOO_MANY_HOLDS);
+    }
+}
+
+static size_t count_due(struct fixture *fixture, uint64_t now_ms)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    size_t count = 0;
+    OK(sr_view_open(fixture->store, &view, &failure));
+    do {
+        SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+        OK(sr_due_list(view, sr_policy_current(fixture->store), now_ms, sr_buf_bytes(&token), &body,
+                       &failure));
+        const Strongroom__V1__ListDueResponse *page =
+            unpack_response(&body, &strongroom__v1__list_due_response__descriptor);
+        count += page->n_subjects;
+        sr_buf_clear(&token);
+        sr_buf_append(&token, page->next_page_token.data, page->next_page_token.len);
+    } while (token.size > 0);
+    return count;
+}
+
+static uint64_t leader_now_ms;
+
+static uint64_t leader_ms(void)
+{
+    return leader_now_ms;
+}
+
+static void a_subject_is_due_after_its_last_put_or_delete(void **state)
+{
+    struct fixture *fixture = *state;
+    char key[32];
+    fixture->leader_ms = leader_ms;
+    leader_now_ms = 1000;
+    applied(fixture, policy_init(AT_ONCE RULE("p/*/", "1s")));
+    for (unsigned i = 0; i < 5; i++) {
+        put_subjects(fixture, 100 * i, 100);
+    }
+    for (int i = 0; i < 2 * SR_READ_BATCH_KEYS; i++) { /* a subject of several pages */
+        (void)snprintf(key, sizeof(key), "p/7/%05d", i);
+        write_versions(fixture, key, 1);
+    }
+    applied(fixture, hold("p/1/"));
+    Strongroom__Command *listed = erase("p/3/");
+    listed->erasure->erase->unchanged_since = applied(fixture, erase("p/2/"));
+    leader_now_ms = 1500;
+    applied(fixture, del(delete_request(key, "")));
+    write_versions(fixture, "p/3/a", 1);
+    assert_int_equal(count_due(fixture, 2000), 0);
+    assert_int_equal(count_due(fixture, 2001), 496);
+    assert_int_equal(count_due(fixture, 2501), 498);
+    apply_fails(fixture, listed, SR_API_SUBJECT_CHANGED);
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, commands_setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(history_equals_a_model_however_far_a_member_has_compacted),
+        TEST(compaction_passes_retained_versions_once_and_purges_them_in_batches),
+        TEST(a_changed_pattern_keeps_the_history_that_is_still_covered),
+        TEST(a_hold_stops_what_is_pending_and_its_release_waits),
+        TEST(a_release_does_not_hide_a_compaction_from_incremental_backups),
+        TEST(holds_are_validated_and_bounded),
+        TEST(a_subject_is_due_after_its_last_put_or_delete),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
