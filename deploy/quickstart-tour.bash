@@ -49,7 +49,10 @@ add_user() {
 }
 
 tour_write() {
-    step "Write two care records. The user nurse can read them, but the user billing cannot."
+    step "Write care records and a letter. The user nurse can read them, but the user billing cannot."
+    check 0 'ready' "strongroom index create nhs --keys 'person/*/Patient' --field nhs --unique"
+    check 0 '' "strongroom put person/4711/Patient '{\"nhs\": 9434765919}' --profile nurse"
+    check 0 '' "echo 'Dear Ada' | strongroom blob put person/4711/letter --profile nurse"
     check 0 '' 'strongroom put person/4711/allergy penicillin --profile nurse'
     check 0 '' 'strongroom put person/4712/allergy peanuts --profile nurse'
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
@@ -98,7 +101,7 @@ tour_encryption() {
     step "Take a full backup. Then search all disks and backups for plaintext."
     check 0 'other-region' 'strongroom backup create'
     compgen -G 'n[123]/data/log/*.seg' >/dev/null && [ -n "$(ls backups)" ] || die "tour: no files to search"
-    check 0 '^no match$' "grep -rls -e penicillin -e person/4711 n?/data backups || echo 'no match'"
+    check 0 '^no match$' "grep -rls -e penicillin -e 9434765919 -e person/4711 n?/data backups || echo 'no match'"
 }
 
 tour_audit() {
@@ -108,7 +111,9 @@ tour_audit() {
 }
 
 tour_erasure() {
-    step "Erase a person. Their key is destroyed after 7 days, or when a second administrator confirms."
+    step "Hold one person, and erase another. A key is destroyed after 7 days, or when a second administrator confirms."
+    check 0 '' "strongroom hold place person/4711/ --reason 'claim 17'"
+    check 1 'legal hold' "strongroom erase person/4711/ --reason 'GDPR request' --yes"
     check 0 '^hidden person/4712/' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
     check 0 '^complete' "strongroom erase person/4712/ --confirm --reason checked --yes --profile officer | tail -n 1"
 }
@@ -148,6 +153,8 @@ tour_restore() {
     eventually "the restored node" is_ready 1
     note "n1 is running again."
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
+    check 0 '^person/4711/Patient$' 'strongroom find nhs 9434765919 --keys-only --profile nurse'
+    check 0 '^Dear Ada$' 'strongroom blob get person/4711/letter --profile nurse'
     check 3 '' 'strongroom get person/4712/allergy --profile nurse'
 }
 
@@ -192,5 +199,5 @@ tour() {
     tour_erasure
     tour_promotion
     tour_restore "$before_erasure"
-    printf '\nThe first record was restored, and the erased record was not. All checks passed in %d s.\n' $SECONDS
+    printf '\nThe first person was restored, and the erased person was not. All checks passed in %d s.\n' $SECONDS
 }

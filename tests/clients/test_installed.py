@@ -46,7 +46,6 @@ def test_the_tour(tmp_path):
 def test_modeling_records(shell, tmp_path):
     guide = ROOT / "docs" / "modeling-records.md"
     [start] = re.findall(r"^    (strongroom dev .*)", guide.read_text(), re.MULTILINE)
-    (tmp_path / "index.c").write_text(blocks_of(guide, "c")[0] + "\n")
     (tmp_path / "guide").write_text("\n".join(blocks_of(guide, "sh")) + "\n")
     output = shell(f"export PATH=$PREFIX/bin:$PATH LD_LIBRARY_PATH=$PREFIX/lib; {start} -eo pipefail guide")
     for line in "\n".join(blocks_of(guide, "text")).splitlines():
