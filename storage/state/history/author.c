@@ -13,21 +13,43 @@
 
 enum { VERSION_AUTHOR = 5, VERSION_ON_BEHALF_OF, VERSION_PURPOSE };
 
-/* The first entry of a block that has reached a revision. */
+/* The first entry of a block that has reached a revision, or its continuation: the compares of a
+ * transaction can fill several entries. */
 struct match {
     uint64_t revision;
     bool is_found;
+    bool is_write; /* `entry` names the author */
+    bool is_final; /* no later entry can */
     struct sr_audit_entry entry;
 };
+
+static bool is_write(const struct sr_audit_entry *entry)
+{
+    struct sr_reader keys =
+        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
+    struct sr_audit_key key;
+    bool writes = false;
+
+    while (!writes && sr_audit_keys_next(&keys, &key)) {
+        writes = key.use == SR_AUDIT_PUT || key.use == SR_AUDIT_DELETE;
+    }
+    return writes && sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok"));
+}
 
 static void visit(void *arg, const struct sr_audit_entry *entry)
 {
     struct match *match = arg;
 
-    if (!match->is_found && entry->revision >= match->revision) {
-        match->is_found = true;
-        match->entry = *entry;
+    if (match->is_final || entry->revision < match->revision) {
+        return;
     }
+    bool continues =
+        sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("txn.continued"));
+    bool belongs = entry->revision == match->revision && (!match->is_found || continues);
+    match->is_found = true;
+    match->is_write = belongs && is_write(entry);
+    match->is_final = match->is_write || !belongs;
+    match->entry = *entry;
 }
 
 /* Reads the block with the entry after @after. */
@@ -36,7 +58,7 @@ static int read_block(struct sr_audit_cursor *cursor, uint64_t after, struct mat
 {
     SR_TRY(sr_audit_seek(cursor, after, err));
 
-    match->is_found = false;
+    *match = (struct match){.revision = match->revision};
     SR_TRY(sr_audit_next(cursor, ret, err));
     return sr_audit_block_each(ret, visit, match, err);
 }
@@ -58,20 +80,15 @@ static int bisect(struct sr_audit_cursor *cursor, struct match *match, struct sr
             low = block.end.number;
         }
     }
-    return low < cursor->span.head.number ? read_block(cursor, low, match, &block, err) : SR_OK;
-}
-
-static bool is_write(const struct sr_audit_entry *entry)
-{
-    struct sr_reader keys =
-        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
-    struct sr_audit_key key;
-    bool writes = false;
-
-    while (!writes && sr_audit_keys_next(&keys, &key)) {
-        writes = key.use == SR_AUDIT_PUT || key.use == SR_AUDIT_DELETE;
+    if (low < cursor->span.head.number) {
+        SR_TRY(read_block(cursor, low, match, &block, err));
     }
-    return writes && sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok"));
+    while (match->is_found && !match->is_final && cursor->at.number < cursor->span.head.number) {
+        SR_TRY(sr_audit_next(cursor, &block, err));
+        sr_work_spend(work, 1 + block.bytes.size / 1024);
+        SR_TRY(sr_audit_block_each(&block, visit, match, err));
+    }
+    return SR_OK;
 }
 
 static void pack_text(struct sr_buf *body, uint8_t tag, struct sr_bytes text)
@@ -83,7 +100,7 @@ static void pack_text(struct sr_buf *body, uint8_t tag, struct sr_bytes text)
     }
 }
 
-int sr_author_pack(struct sr_view *view, int64_t revision, struct sr_work *work,
+static int look_up(struct sr_view *view, int64_t revision, struct sr_work *work,
                    struct sr_buf *body, struct sr_err *err)
 {
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
@@ -92,8 +109,7 @@ int sr_author_pack(struct sr_view *view, int64_t revision, struct sr_work *work,
     struct sr_err local = {0};
     int status = bisect(&cursor, &match, work, &local);
 
-    if (status == SR_OK && match.is_found && match.entry.revision == match.revision &&
-        is_write(&match.entry)) {
+    if (status == SR_OK && match.is_write) {
         pack_text(body, SR_RESPONSE_BYTES(VERSION_AUTHOR),
                   fields[fields[SR_AUDIT_USER].size > 0 ? SR_AUDIT_USER : SR_AUDIT_ACTOR]);
         pack_text(body, SR_RESPONSE_BYTES(VERSION_ON_BEHALF_OF), fields[SR_AUDIT_ON_BEHALF_OF]);
@@ -105,4 +121,28 @@ int sr_author_pack(struct sr_view *view, int64_t revision, struct sr_work *work,
     }
     *err = local;
     return sr_store_fail_if_corrupt(view->store, status, err);
+}
+
+int sr_author_pack(struct sr_authors *authors, struct sr_view *view, int64_t revision,
+                   struct sr_work *work, struct sr_buf *body, struct sr_err *err)
+{
+    size_t slot = 0;
+    while (slot < SR_AUTHOR_SLOTS && authors->revisions[slot] != revision) {
+        slot++;
+    }
+    if (slot == SR_AUTHOR_SLOTS) {
+        slot = authors->lookups++ % SR_AUTHOR_SLOTS;
+        authors->revisions[slot] = revision;
+        sr_buf_clear(&authors->fields[slot]);
+        SR_TRY(look_up(view, revision, work, &authors->fields[slot], err));
+    }
+    sr_buf_append(body, authors->fields[slot].data, authors->fields[slot].size);
+    return SR_OK;
+}
+
+void sr_authors_close(struct sr_authors *authors)
+{
+    for (size_t i = 0; i < SR_AUTHOR_SLOTS; i++) {
+        sr_buf_close(&authors->fields[i]);
+    }
 }

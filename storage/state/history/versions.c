@@ -31,7 +31,7 @@ enum { VERSION_KV = 1, VERSION_DELETED, VERSION_TIME_MS, VERSION_SIZE };
 struct page {
     const Strongroom__V1__HistoryRequest *request;
     struct sr_view *view;
-    bool shows_authors;
+    struct sr_authors *authors; /* NULL: they are not shown */
     struct sr_buf *body;
     struct sr_work work;
     int64_t left;     /* how many more versions fit */
@@ -79,8 +79,9 @@ static int pack_version(struct page *page, struct sr_bytes key, const struct sr_
     sr_response_number(body, SR_RESPONSE_NUMBER(VERSION_DELETED), version->tombstone);
     sr_response_number(body, SR_RESPONSE_NUMBER(VERSION_TIME_MS), (int64_t)version->time_ms);
     sr_response_number(body, SR_RESPONSE_NUMBER(VERSION_SIZE), plain_size_of(version));
-    if (page->shows_authors) {
-        SR_TRY(sr_author_pack(page->view, version->mod_revision, &page->work, body, err));
+    if (page->authors != NULL) {
+        SR_TRY(sr_author_pack(page->authors, page->view, version->mod_revision, &page->work, body,
+                              err));
     }
     sr_response_end(body, content);
     return SR_OK;
@@ -186,10 +187,11 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
     struct sr_reader token = sr_reader_of(request->page_token.data, request->page_token.len);
     bool resumes = request->page_token.len > 0;
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    SR_AUTO(sr_authors_close) struct sr_authors authors = {0};
     struct page page = {.request = request,
                         .policy = policy,
                         .view = view,
-                        .shows_authors = shows_authors,
+                        .authors = shows_authors ? &authors : NULL,
                         .body = body,
                         .work = {.left = PAGE_WORK},
                         .left = request->limit > 0 ? request->limit : DEFAULT_LIMIT,
