@@ -250,6 +250,8 @@ def test_the_largest_transaction(strongroom, cluster):
     assert sorted(output(cluster.call(APP, "find", "code", "v2", "--keys-only")).split()) == names
     assert cluster.root("audit", "search", "--key", names[-1], "--json").stdout.count(
         json.dumps({"use": "put", "key": names[-1]}, separators=(",", ":"))) == 3
+    history = lines(cluster.root("history", person, "--prefix", "--limit=30", "--json"))
+    assert [change.get("author") for change in history] == ["app"] * 30
 
     wait_for(lambda: lines(cluster.root("backup", "status", "--json"))[0]["targets"][0]["incremental"].get("revision", 0)
              >= seen[0].mod_revision, "an incremental backup")
