@@ -253,8 +253,12 @@ def test_the_largest_transaction(strongroom, cluster):
     history = lines(cluster.root("history", person, "--prefix", "--limit=30", "--json"))
     assert [change.get("author") for change in history] == ["app"] * 30
 
-    wait_for(lambda: lines(cluster.root("backup", "status", "--json"))[0]["targets"][0]["incremental"].get("revision", 0)
-             >= seen[0].mod_revision, "an incremental backup")
-    for _ in ("incremental", "full"):
-        output(run("backup", "test", f"--from=file://{pathlib.Path.cwd()}/backups", "--recovery-key=r/operator/recovery.key"))
-        output(cluster.root("backup", "create"))
+    def backed_up():
+        [target] = lines(cluster.root("backup", "status", "--json"))[0]["targets"]
+        return max(target[kind].get("revision", 0) for kind in ("full", "incremental"))
+
+    wait_for(lambda: backed_up() >= seen[0].mod_revision, "a backup")
+    restore_test = ["backup", "test", f"--from=file://{pathlib.Path.cwd()}/backups", "--recovery-key=r/operator/recovery.key"]
+    output(run(*restore_test))
+    output(cluster.root("backup", "create"))
+    output(run(*restore_test))

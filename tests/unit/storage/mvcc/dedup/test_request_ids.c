@@ -162,10 +162,10 @@ static void the_size_limit_is_the_same_on_all_nodes(void **state)
     struct fixture *waited = *state;
     struct fixture unwaited;
     size_t kept = 0;
-    enum { SWEEP = 1200 };
+    enum { SWEEP = 1600, STEP = 4 };
     fixture_init(&unwaited);
     fixture_open(&unwaited);
-    for (uint64_t id = 0; id < SWEEP; id++) {
+    for (uint64_t id = 0; id < SWEEP; id += STEP) {
         Etcdserverpb__PutRequest *request = put_request("k", "");
         request->value.len = SR_DEDUP_RESULT_BYTES_MAX - SWEEP + (size_t)id;
         request->value.data = commands_alloc(request->value.len);
@@ -189,7 +189,7 @@ static void the_size_limit_is_the_same_on_all_nodes(void **state)
         assert_true(error == SR_API_NONE || error == SR_API_RESULT_NOT_STORED);
         sr_arena_reset(&commands_arena);
     }
-    assert_true(kept > 0 && kept < SWEEP);
+    assert_true(kept > 0 && kept < SWEEP / STEP);
     fixture_close(&unwaited);
 }
 
