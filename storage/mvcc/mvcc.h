@@ -92,6 +92,9 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
                  struct sr_err *err);
 /* Makes @scan return deleted keys too, each with its tombstone, as far as they are still stored. */
 void sr_scan_include_deleted(struct sr_scan *scan);
+/* The same, but the writer's view does not skip tombstones before the compact revision, which may
+ * be retained. Its keys and its work then differ between members. */
+void sr_scan_include_compacted(struct sr_scan *scan);
 /* Makes @scan return internal keys too. */
 void sr_scan_include_internal(struct sr_scan *scan);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan

@@ -242,6 +242,7 @@ struct sr_scan {
     struct sr_bytes key; /* the key returned last, which the next call passes; in key_bytes */
     bool started;
     bool includes_deleted;
+    bool includes_compacted;
     bool includes_internal;
     struct sr_buf key_bytes;
     /* In the writer's view. */
@@ -375,7 +376,7 @@ static struct sr_gaps *gaps_for(const struct sr_scan *scan, const struct sr_vers
 {
     struct sr_store *store = scan->view->store;
 
-    if (!version->tombstone || scan->view != store->writer) {
+    if (!version->tombstone || scan->view != store->writer || scan->includes_compacted) {
         return NULL;
     }
     if (scan->run_cost >= SR_TOMBSTONE_RUN_COST && scan->revision == INT64_MAX &&
@@ -482,6 +483,11 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
 void sr_scan_include_deleted(struct sr_scan *scan)
 {
     scan->includes_deleted = true;
+}
+
+void sr_scan_include_compacted(struct sr_scan *scan)
+{
+    scan->includes_deleted = scan->includes_compacted = true;
 }
 
 void sr_scan_include_internal(struct sr_scan *scan)

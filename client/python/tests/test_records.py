@@ -38,6 +38,11 @@ def test_history_and_erasure(strongroom_client):
     client.cancel_erasure("care/1/", "a mistake")
     assert client.erasure("care/1/").state is ErasureState.NONE
 
+    client.hold("care/held/", "case 17")
+    assert client.release_hold("care/held/", "closed") > 0 and client.erasure("care/held/").held
+    with pytest.raises(errors.Rejected, match="legal hold"):
+        client.erase("care/held/", "requested")
+
 
 def test_lookups(strongroom_client):
     client, keys = strongroom_client, [b"care/%d/%d" % (i % 2, i) for i in range(1001)]  # more than one batch

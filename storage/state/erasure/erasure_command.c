@@ -60,23 +60,36 @@ static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData ran
  * Nodes remove compacted versions at different times, so the results here depend only on versions
  * that can still be read. */
 
-/* Whether @interval has a legacy value at @revision, or a key that was deleted between the last
- * compaction and then. */
+/* Whether @key has a legacy value at @revision, or was deleted between its compaction and then. A
+ * later legacy value is a copy of one that was live then: a put with ignore_value. */
+static int is_legacy(const struct sr_change *change, struct sr_bytes key, int64_t revision,
+                     bool *ret, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(change->view);
+    int64_t compacted = change->compact_revision;
+    struct sr_version version;
+    SR_TRY(sr_key_compact_revision(change->view, policy, key, &compacted, err));
+    int status = sr_view_get_any(change->view, key, revision > compacted ? revision : compacted,
+                                 &version, err);
+    *ret = status == SR_OK &&
+           (version.tombstone ? version.mod_revision > compacted : !version.encrypted);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* The same for any key of @interval. */
 static int has_legacy(const struct sr_change *change, const struct sr_interval *interval,
                       int64_t revision, bool *ret, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
-    SR_TRY(sr_scan_open(change->view, interval, revision, NULL, &scan, err));
+    SR_TRY(sr_scan_open(change->view, interval, INT64_MAX, NULL, &scan, err));
     *ret = false;
-    sr_scan_include_deleted(scan);
+    sr_scan_include_compacted(scan);
     int status = SR_OK;
     while (status == SR_OK && !*ret) {
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_next(scan, &key, &version, err);
-        *ret = status == SR_OK && version.mod_revision <= revision &&
-               (version.tombstone ? version.mod_revision > change->compact_revision
-                                  : !version.encrypted);
+        status = status == SR_OK ? is_legacy(change, key, revision, ret, err) : status;
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -111,14 +124,10 @@ static int find_legacy(const struct sr_change *change, const Strongroom__Erasure
     if (pattern == NULL || !pattern->is_late) {
         return SR_OK;
     }
-    /* A later legacy value is a copy of one that was live then: a put with ignore_value. */
     int64_t compacted = change->compact_revision;
-    int64_t revision = pattern->revision > compacted ? pattern->revision : compacted;
     bool is_found = false;
-    int status = has_legacy(change, interval, revision, &is_found, err);
-    /* Retained history from before the compact revision may have more. */
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(change->view);
-    entry->compacted = is_found || (compacted > 0 && policy->n_retained > 0);
+    int status = has_legacy(change, interval, pattern->revision, &is_found, err);
+    entry->compacted = is_found;
     entry->has_copies = is_found || compacted > 0; /* what compaction removed is not known */
     return status;
 }

@@ -61,7 +61,8 @@ def test_every_method_of_strongroom_has_a_path(connection):
     for method in (path.removeprefix("/strongroom.v1.") for path in SERVED if path.startswith("/strongroom.v1.")):
         path = "/v3/strongroom/" + re.sub("(?<=[a-z])(?=[A-Z])", "-", method).lower()
         assert post(connection, path, [1])[0] == 400, path  # known, but not run
-    for path in ("audit/status", "erasure/status", "backup/status", "encryption/list", "cluster/member-status"):
+    for path in ("audit/status", "erasure/status", "erasure/list-due", "policy/list-holds",
+                 "backup/status", "encryption/list", "cluster/member-status"):
         assert post(connection, "/v3/strongroom/" + path)[0] == 200, path
     revision = post(connection, "/v3/kv/put", {"key": b64("gw/h"), "value": b64("1")})[1]["header"]["revision"]
     [version] = post(connection, "/v3/strongroom/history/list", {"key": b64("gw/h")})[1]["versions"]

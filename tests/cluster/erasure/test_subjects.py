@@ -135,7 +135,7 @@ def test_writes_that_race_with_erasures_are_encrypted_again(one_node):
         list(pool.map(lambda request: call(channel, request), requests))
     node.kill()
     one_node.start()
-    assert records(node) == wanted and node.status().header.revision == 201
+    assert records(node) == wanted and node.status().header.revision == 1 + len(requests)
     wait_complete(node, 140)
     assert len(audited.search(one_node, "--operation", "put")) == 200
 

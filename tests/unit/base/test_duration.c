@@ -17,6 +17,7 @@ static void test_round_trips(void **state)
                  {"1m1ms", 60001},
                  {"4h48m", 17280000},
                  {"2192d", 189388800000},
+                 {"8y", 2922 * SR_DAY_MS},
                  {"213503982334d14h25m51s615ms", UINT64_MAX}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char text[SR_DURATION_CHARS];

@@ -387,6 +387,23 @@ static void a_release_does_not_hide_a_compaction_from_incremental_backups(void *
                      SR_REJECTED);
 }
 
+static void an_erasure_compacts_only_for_retained_values_without_a_subject_key(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, policy_init("erasure.grace_period=0 " PEOPLE));
+    write_versions(fixture, "p/1/a", 1);
+    applied(fixture, policy_apply("ada", AT_ONCE PEOPLE));
+    applied(fixture, del(delete_request("p/1/a", "")));
+    write_versions(fixture, "p/2/a", 2);
+    compact_all(fixture);
+    int64_t compacted = sr_store_compact_revision(fixture->store);
+    applied(fixture, erase("p/2/"));
+    assert_int_equal(sr_store_compact_revision(fixture->store), compacted);
+    applied(fixture, erase("p/1/"));
+    assert_int_equal(history(fixture, "p/1/a")->n_versions, 0);
+    assert_int_equal(snapshot_of(fixture).versions, 1);
+}
+
 static void holds_are_validated_and_bounded(void **state)
 {
     char subject[SR_HOLD_NAME_BYTES_MAX];
@@ -463,6 +480,7 @@ int main(void)
         TEST(a_changed_pattern_keeps_the_history_that_is_still_covered),
         TEST(a_hold_stops_what_is_pending_and_its_release_waits),
         TEST(a_release_does_not_hide_a_compaction_from_incremental_backups),
+        TEST(an_erasure_compacts_only_for_retained_values_without_a_subject_key),
         TEST(holds_are_validated_and_bounded),
         TEST(a_subject_is_due_after_its_last_put_or_delete),
     };
