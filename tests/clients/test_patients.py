@@ -129,7 +129,7 @@ def erase(cluster, client, person):
 def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluster, client):
     txn, errors = strongroom.txn, strongroom.errors
     # Synthea's patients have a median of 247 resources, and up to 1,116.
-    (ada, times), (twin, more_times), (bo, _), *_ = [
+    (ada, times), (alias, more_times), (bo, _), *_ = [
         load(client, txn, f"900{i}", count) for i, count in enumerate((1116, 247, 520, 130, 40))]
     stored = client.count("person/")
     with pytest.raises(errors.Duplicate):
@@ -145,22 +145,22 @@ def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluste
     assert newest_first(client, ada, limit=20) == times[:20]
     assert newest_first(client, ada, start="2026-01-01") == [time for time in times if time > "2026"]
 
-    letters = {"letters/1": (ada, b"Dear Ada"), "letters/2": (twin, random.Random(1).randbytes(3 << 19))}
+    letters = {"letters/1": (ada, b"Dear Ada"), "letters/2": (alias, random.Random(1).randbytes(3 << 19))}
     for name, (person, data) in letters.items():
         with client.create_blob(person + name) as letter:
             letter.write(data)
-    records, steps = list(client.list(twin)), []
+    records, steps = list(client.list(alias)), []
     for record in records:
-        key = record.key.decode().replace(twin, ada)
+        key = record.key.decode().replace(alias, ada)
         value = patient("9100", "9001") if key.endswith("/Patient") else record.value
         steps += [txn.move_blob(record.key, key)] if record.is_blob else [txn.put(key, value), txn.delete(record.key)]
     assert client.transaction([txn.mod_revision(record.key) == record.mod_revision for record in records], steps)
-    assert client.count(twin) == 0
+    assert client.count(alias) == 0
 
     output(cluster.root("hold", "place", ada, "--reason", "claim 17"))
     with pytest.raises(errors.Rejected, match="legal hold"):
         client.erase(ada, "article 17")
-    for person in (bo, twin):
+    for person in (bo, alias):
         erase(cluster, client, person)
         assert not keys(client.list(person)) and not newest_first(client, person)
     assert [keys(client.find("nhs", number)) for number in ("9001", "9002")] == [[ada + "Patient"], []]

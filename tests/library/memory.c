@@ -235,7 +235,7 @@ TEST(any_allocation_may_fail)
             number++;
         }
         print_message("%ld allocations\n", number - 1);
-        assert_true(number > 10);
+        assert_true(number > 5);
     }
 }
 

@@ -115,8 +115,8 @@ static int drop(struct command_context *ctx)
         command_call(ctx, SERVICE "Drop", REMOTE_CHANGE, &request.base,
                      &strongroom__v1__index_change_response__descriptor);
     if (response->pending_id != 0) {
-        output_result(json_pack("{ss ss sI}", "name", request.name, "state", "pending",
-                                "pending", (json_int_t)response->pending_id),
+        output_result(json_pack("{ss ss sI}", "name", request.name, "state", "pending", "pending",
+                                (json_int_t)response->pending_id),
                       "pending: %s is dropped after the grace period, or when a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       request.name, response->pending_id);

@@ -15,12 +15,12 @@ def test_an_index_is_built_listed_used_and_dropped(one_node, tmp_path):
     node.write_config()
     one_node.pki.client("root")
     one_node.start()
-    values = {**{f"p/{i}": f'{{"n":{i}}}' for i in range(3000)}, "p/text": "not JSON", "p/twin": '{"n":7}'}
+    values = {**{f"p/{i}": f'{{"n":{i}}}' for i in range(3000)}, "p/text": "not JSON", "p/alias": '{"n":7}'}
     (tmp_path / "records").write_text("".join(json.dumps({"key": key, "value": values[key]}) + "\n" for key in values))
     run(f"import {tmp_path}/records")
     create = "index create n --keys p/* --field n --unique"
-    assert "p/twin has the same value as p/7" in run(create, 1) and "p/twin" in run("index list")
-    run("del p/twin")
+    assert "p/alias has the same value as p/7" in run(create, 1) and "p/alias" in run("index list")
+    run("del p/alias")
     assert run("index drop n") == "n: dropped\n"
     assert "index list" in run("find n 7", 1)
     assert run(create) == run(create) == "n: ready, 3000 records, 1 skipped\n"
