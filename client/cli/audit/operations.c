@@ -25,7 +25,7 @@ static const char denials[] =
     "election.leader,election.observe,election.proclaim,election.resign,erasure.query,"
     "erasure.status,failover.attach,failover.decide,failover.detach,failover.promote,failover."
     "status,"
-    "health.check,health.watch,history.revision_at,keys.list,lease.keep_alive,"
+    "health.check,health.watch,history.revision_at,index.list,keys.list,lease.keep_alive,"
     "lease.lease_leases,lock.lock,lock.unlock,maintenance.alarm,maintenance.downgrade,"
     "maintenance.status,node.tls_status,erasure.record_wipe,policy.get,policy.list_holds,erasure."
     "list_due";
@@ -34,7 +34,7 @@ static const char denials[] =
 static const char unrecorded[] =
     "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
     "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
-    "backup.retire,policy.elapse";
+    "backup.retire,policy.elapse,policy.advance_index";
 
 /* Removes the first name from the comma-separated @list, which is NULL after the last. */
 static struct sr_bytes take_name(const char **list)
