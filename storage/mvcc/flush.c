@@ -89,12 +89,12 @@ static int fill(struct flush *flush, struct sr_err *err)
         SR_TRY(sr_requests_write(store, flush->txn, flush->memtable->dedup, &flush->state.requests,
                                  flush->may_remove, err));
         SR_TRY(sr_leases_write(store, flush->txn, flush->memtable, err));
-        SR_TRY(sr_entries_write(store, flush->txn, flush->memtable, err));
         SR_TRY(sr_shares_write(store, flush->txn, err));
         SR_TRY(sr_subject_files_write(store, flush->txn, flush->state.subjects,
                                       &flush->subject_files, err));
         SR_TRY(sr_system_records_write(store, flush->txn, flush->memtable->system_records, err));
     }
+    SR_TRY(sr_entries_write(store, flush->txn, flush->memtable, err));
     SR_TRY(sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err));
     const Strongroom__V1__PolicyState *policy = policy_in(
         flush->memtable != NULL ? flush->memtable->system_records : store->durable_records);
@@ -259,7 +259,8 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
     pthread_mutex_unlock(&store->mutex);
     *ret_again = flush.memtable != NULL && sr_index_buffer_is_full(store);
     limit = sr_pin_limit(store, store->compaction.target);
-    if (flush.memtable == NULL && !(with_memtable && sr_index_buffer_is_lagging(store))) {
+    if (flush.memtable == NULL &&
+        !(with_memtable && (sr_index_buffer_is_lagging(store) || store->entries.has_deferred))) {
         bool is_pending =
             sr_compaction_has_work(&store->compaction, limit) && !sr_pin_any_held(store);
         atomic_store(&store->compaction_pending, is_pending);

@@ -130,7 +130,8 @@ bool sr_store_compaction_pending(const struct sr_store *store)
 
 bool sr_store_has_work(const struct sr_store *store)
 {
-    return sr_store_compaction_pending(store) || sr_index_buffer_is_lagging(store);
+    return sr_store_compaction_pending(store) || sr_index_buffer_is_lagging(store) ||
+           store->entries.has_deferred;
 }
 
 bool sr_store_has_space(const struct sr_store *store)

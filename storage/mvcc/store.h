@@ -93,7 +93,8 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err);
  * it only advances the compaction. */
 int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,
                         struct sr_err *err);
-/* Whether compaction or the index has more work. Call sr_store_flush again then. */
+/* Whether compaction, the index, or the deletion of entries has more work. Call sr_store_flush
+ * again then. */
 bool sr_store_has_work(const struct sr_store *store);
 /* Whether compaction has more work. */
 bool sr_store_compaction_pending(const struct sr_store *store);

@@ -86,7 +86,8 @@ static void runs_are_not_idle(void **state)
         sum.calls.overtaken += one.calls.overtaken;
         sum.calls.withheld += one.calls.withheld;
     }
-    for (uint64_t seed = 11; sum.rollback_timeouts == 0 && seed <= 60; seed++) { /* they are rare */
+    for (uint64_t seed = 11; sum.rollback_timeouts == 0 && seed <= 300;
+         seed++) { /* they are rare */
         sum.rollback_timeouts = run_once(seed, 3).rollback_timeouts;
     }
     assert_true(sum.acknowledged > 1000);

@@ -12,6 +12,8 @@
 /* The name of a list is this byte and the record's key. A longer key is cut, and gets a hash. */
 #define LIST_ID            0
 #define LIST_KEY_BYTES_MAX 200
+/* The name of a list's tombstone begins with this instead, and sorts last. */
+#define TOMBSTONE_ID 254
 /* What a row adds to its name and value in the database, roughly. */
 #define ROW_OVERHEAD_BYTES 96
 /* What a changed row counts toward the size of a memtable, because it may dirty a page. */
@@ -77,6 +79,13 @@ static struct sr_bytes name_list(struct sr_bytes key, struct sr_buf *out)
     return sr_buf_bytes(out);
 }
 
+static struct sr_bytes name_tombstone(struct sr_bytes list_name, struct sr_buf *out)
+{
+    sr_buf_append_u8(out, TOMBSTONE_ID);
+    sr_buf_append(out, list_name.data + 1, list_name.size - 1);
+    return sr_buf_bytes(out);
+}
+
 /* ---- Reading ---- */
 
 static struct sr_bytes bytes_of(MDB_val val)
@@ -103,6 +112,30 @@ int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_b
     sr_buf_wipe(ret);
     return sr_value_decrypt(decryptor, txn, SR_DOMAIN_ENTRIES, row, encrypted,
                             sr_buf_extend(ret, encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES), err);
+}
+
+/* Leaves @ret empty if there is no such row. */
+static int get_stored(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes name,
+                      struct sr_buf *ret, struct sr_err *err)
+{
+    struct sr_idx_key buffer;
+    MDB_val row = encrypt_name(decryptor->lmdb, name, &buffer);
+    MDB_val value = {0};
+    int code = mdb_get(txn, decryptor->lmdb->entries, &row, &value);
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read entries", err);
+    }
+    return sr_entries_decrypt(decryptor, txn, bytes_of(row), bytes_of(value), ret, err);
+}
+
+static int has_tombstone(struct sr_view *view, struct sr_bytes list_name, bool *ret,
+                         struct sr_err *err)
+{
+    SR_AUTO(sr_entry_close) struct sr_entry row = {0};
+    int status = get_stored(&view->decryptor, view->txn, name_tombstone(list_name, &row.name),
+                            &row.key, &view->err);
+    *ret = row.key.size > 0;
+    return status == SR_OK ? SR_OK : sr_view_failed(view, err);
 }
 
 /* Moves @cursor to a neighbor of @name, and reads that into @ret unless there is none. */
@@ -195,8 +228,10 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
     SR_AUTO(sr_buf_wipe) struct sr_buf list_name = {0};
     const struct sr_memtable_entry *list =
         get_recent(view, name_list(sr_buf_bytes(&ret->key), &list_name));
-    ret->is_stale =
-        list != NULL && !sr_entry_list_has(sr_memtable_value(list), sr_buf_bytes(&ret->name));
+    if (list == NULL) {
+        return has_tombstone(view, sr_buf_bytes(&list_name), &ret->is_stale, err);
+    }
+    ret->is_stale = !sr_entry_list_has(sr_memtable_value(list), sr_buf_bytes(&ret->name));
     return SR_OK;
 }
 
@@ -245,7 +280,8 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     } else if (seek_stored(writer, name, false, &stored) != SR_OK) {
         return sr_view_failed(writer, err);
     } else if (sr_bytes_equal(sr_buf_bytes(&stored.name), name)) {
-        old = sr_buf_bytes(&stored.key);
+        SR_TRY(has_tombstone(writer, name, &stored.is_stale, err));
+        old = stored.is_stale ? old : sr_buf_bytes(&stored.key);
     }
     if (sr_bytes_equal(old, list)) {
         return SR_OK;
@@ -287,7 +323,7 @@ int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
     return SR_OK;
 }
 
-/* An empty @value deletes the row, which must exist. */
+/* An empty @value deletes the row, if it exists. */
 static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes name,
                      struct sr_bytes value, struct sr_err *err)
 {
@@ -303,34 +339,77 @@ static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes name,
         code = sr_table_digest_put(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, row,
                                    sr_lmdb_val(sr_buf_bytes(&encrypted)));
     }
-    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write entries", err);
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "write entries", err);
+}
+
+struct flush {
+    struct sr_store *store;
+    MDB_txn *txn;
+    struct sr_work deletions; /* of entries, until the rest is deferred */
+};
+
+/* A deferred list may name an entry that another record has taken since. */
+static int delete_entry(struct flush *flush, struct sr_bytes list_name, struct sr_bytes name,
+                        struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf owner = {0};
+    sr_work_spend(&flush->deletions, 1);
+    SR_TRY(get_stored(&flush->store->decryptor, flush->txn, name, &key, err));
+    return sr_bytes_equal(name_list(sr_buf_bytes(&key), &owner), list_name)
+               ? write_row(&flush->store->lmdb, flush->txn, name, (struct sr_bytes){0}, err)
+               : SR_OK;
 }
 
 /* Writes @list, and deletes the entries that only its stored version has. */
-static int write_list(struct sr_store *store, MDB_txn *txn, const struct sr_memtable_entry *list,
+static int write_list(struct flush *flush, struct sr_bytes name, struct sr_bytes list,
                       struct sr_err *err)
 {
-    struct sr_lmdb *lmdb = &store->lmdb;
+    struct sr_lmdb *lmdb = &flush->store->lmdb;
     SR_AUTO(sr_buf_wipe) struct sr_buf old = {0};
-    struct sr_idx_key buffer;
-    MDB_val row = encrypt_name(lmdb, sr_memtable_key(list), &buffer);
-    MDB_val value = {0};
-    int code = mdb_get(txn, lmdb->entries, &row, &value);
-    if (code == 0) {
-        SR_TRY(
-            sr_entries_decrypt(&store->decryptor, txn, bytes_of(row), bytes_of(value), &old, err));
-    } else if (code != MDB_NOTFOUND) {
-        return sr_lmdb_failed(code, "read entries", err);
+    SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
+    bool defers = list.size == 0 && flush->deletions.left == 0;
+    SR_TRY(write_row(lmdb, flush->txn, name_tombstone(name, &tombstone),
+                     defers ? name : (struct sr_bytes){0}, err));
+    if (defers) {
+        return SR_OK;
     }
+    SR_TRY(get_stored(&flush->store->decryptor, flush->txn, name, &old, err));
     struct sr_reader reader = sr_reader_of(old.data, old.size);
-    for (struct sr_bytes name; next_missing(&reader, sr_memtable_value(list), &name);) {
-        if (!is_mark(name)) {
-            SR_TRY(write_row(lmdb, txn, name, (struct sr_bytes){0}, err));
+    for (struct sr_bytes entry; next_missing(&reader, list, &entry);) {
+        if (!is_mark(entry)) {
+            SR_TRY(delete_entry(flush, name, entry, err));
         }
     }
-    return sr_bytes_equal(sr_buf_bytes(&old), sr_memtable_value(list))
-               ? SR_OK
-               : write_row(lmdb, txn, sr_memtable_key(list), sr_memtable_value(list), err);
+    return write_row(lmdb, flush->txn, name, list, err);
+}
+
+/* Removes the lists that have tombstones, as far as the deletions last. */
+static int remove_deferred(struct flush *flush, struct sr_err *err)
+{
+    struct sr_store *store = flush->store;
+    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+    for (;; sr_work_spend(&flush->deletions, 1)) {
+        struct sr_idx_key buffer;
+        MDB_val row =
+            encrypt_name(&store->lmdb, (struct sr_bytes){&(uint8_t){TOMBSTONE_ID}, 1}, &buffer);
+        MDB_val value = {0};
+        MDB_cursor *cursor = NULL;
+        int code = mdb_cursor_open(flush->txn, store->lmdb.entries, &cursor);
+        code = code == 0 ? mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE) : code;
+        mdb_cursor_close(cursor);
+        store->entries.has_deferred = code == 0;
+        if (code != 0 || flush->deletions.left == 0) {
+            return code == 0 || code == MDB_NOTFOUND ? SR_OK
+                                                     : sr_lmdb_failed(code, "read entries", err);
+        }
+        SR_TRY(sr_entries_decrypt(&store->decryptor, flush->txn, bytes_of(row), bytes_of(value),
+                                  &name, err));
+        if (name.data[0] != LIST_ID || name.size > UINT8_MAX) {
+            return sr_err_set(err, SR_CORRUPT, "entries: names are out of order");
+        }
+        SR_TRY(write_list(flush, sr_buf_bytes(&name), (struct sr_bytes){0}, err));
+    }
 }
 
 static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_entry *entry)
@@ -344,9 +423,10 @@ static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_e
 int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                      struct sr_err *err)
 {
-    const struct sr_memtable *rows = memtable->entry_rows;
+    struct flush flush = {store, txn, {.left = store->options.memtable_entries_max}};
+    const struct sr_memtable *rows = memtable != NULL ? atomic_load(&memtable->entry_rows) : NULL;
     if (rows == NULL) {
-        return SR_OK;
+        return remove_deferred(&flush, err);
     }
     atomic_store(&store->entries.flushing, memtable->entry_sequence);
     /* Lists sort first, so an entry that moves to another record is deleted before it is put. */
@@ -355,7 +435,7 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
     for (const struct sr_memtable_entry *row;
          (row = sr_memtable_next(&cursor, INT64_MAX)) != NULL;) {
         if (row->key[0] == LIST_ID) {
-            SR_TRY(write_list(store, txn, row, err));
+            SR_TRY(write_list(&flush, sr_memtable_key(row), sr_memtable_value(row), err));
         } else if (is_listed(rows, row)) {
             SR_TRY(write_row(&store->lmdb, txn, sr_memtable_key(row), sr_memtable_value(row), err));
         }
@@ -364,6 +444,7 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
     for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
         sr_put_u64(packed + 8 * i, memtable->entry_counts[i]);
     }
+    SR_TRY(remove_deferred(&flush, err));
     return sr_meta_put_encrypted(&store->lmdb, txn, COUNTS_NAME,
                                  (struct sr_bytes){packed, sizeof(packed)}, err);
 }

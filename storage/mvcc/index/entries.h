@@ -6,6 +6,8 @@
  *
  * A memtable gets changed lists and new entries. An entry is stale if a list in memory lacks it.
  * The flush compares each list with the stored one, and deletes and writes the entries that differ.
+ * Once it has deleted many, it only adds a tombstone for each list that became empty. That makes
+ * its entries stale too, and later flushes delete them.
  *
  * A function that returns a status fails only if the store fails.
  */
@@ -61,6 +63,7 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
 /* ---- Flush thread, or while the store opens ---- */
 
 int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
+/* @memtable may be NULL. */
 int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                      struct sr_err *err);
 

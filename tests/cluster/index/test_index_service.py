@@ -82,6 +82,35 @@ def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa
     assert "no index" in rejection(node, m.FindRequest(index="nhs"))
 
 
+def test_lookups_are_current_and_audited_while_a_value_moves(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    cluster.storage["memtable_entries"] = 16
+    audited.configure(cluster.nodes)
+    start_with_subjects(cluster)
+    create(cluster.nodes[0])
+    revisions = [put(cluster.nodes[0], key(0), patient(NUMBER))]
+
+    def move():
+        with cluster.nodes[0].channel() as channel:
+            for i in range(300):
+                revisions.append(call(channel, m.TxnRequest(success=[
+                    m.RequestOp(request_put=m.PutRequest(key=key(i + 1), value=patient(NUMBER))),
+                    m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=key(i)))])).header.revision)
+
+    seen = set()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, cluster.followers()[-1].channel() as channel:
+        mover = pool.submit(move)
+        while not mover.done():
+            acknowledged = revisions[-1]
+            response = call(channel, m.FindRequest(index="nhs", value=NUMBER))
+            found, = response.kvs
+            assert found.mod_revision == response.header.revision >= acknowledged
+            seen.add(found.key.decode())
+        mover.result()
+    entries = str(audited.search(cluster, "--operation", "index.find"))
+    assert all(one in entries for one in seen)
+
+
 def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
     node = one_node.nodes[0]
     audited.configure([node])

@@ -306,6 +306,30 @@ static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
     }
 }
 
+static void a_flush_deletes_a_bounded_number_of_entries(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, create("x", "*", "n", true));
+    for (int i = 100; i < 200; i++) {
+        applied(fixture, put(record(text("%d", i), text("%d", i))));
+    }
+    assert_int_equal(stored_rows(fixture), 200);
+    fixture->options.memtable_entries_max = 10;
+    fixture_reopen(fixture);
+    applied(fixture, del(delete_request("1", "2")));
+    assert_int_equal(stored_rows(fixture), 90 * 3);
+    fixture_reopen(fixture);
+    assert_string_equal(found(fixture, "", ""), "");
+    applied(fixture, both(op_put(record("a", "198")), op_put(record("199", "199"))));
+    fixture_flush(fixture);
+    while (sr_store_has_work(fixture->store)) {
+        assert_int_equal(sr_store_flush(fixture->store, NULL), SR_OK);
+        assert_string_equal(found(fixture, "", ""), "a199");
+    }
+    assert_int_equal(stored_rows(fixture), 4);
+    assert_true(indexes_equal_scans(fixture->store));
+}
+
 static Strongroom__Command *random_change(uint64_t *seed)
 {
     int person = (int)(fixture_random(seed) % 8);
@@ -343,6 +367,7 @@ static void indexes_equal_scans_after_random_changes(void **state)
 {
     struct fixture *fixture = *state;
     uint64_t seed = 51;
+    fixture->options.memtable_entries_max = 6; /* so that flushes defer deletions */
     applied(fixture, create("unique", "p/", "n", true));
     fixture_flush(fixture);
     for (int i = 0; i < 1500; i++) {
@@ -382,6 +407,7 @@ int main(void)
         TEST(a_hidden_subject_keeps_its_values_until_it_is_erased),
         TEST(a_build_fails_at_a_duplicate_and_a_unique_drop_waits),
         TEST(a_lookup_in_a_prefix_examines_no_other_entries),
+        TEST(a_flush_deletes_a_bounded_number_of_entries),
         TEST(indexes_equal_scans_after_random_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
