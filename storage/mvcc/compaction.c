@@ -16,7 +16,7 @@
  * is kept, because a reader at C must see the deletion and its revision. The next compaction starts
  * again with the events at C and removes it.
  *
- * The walk passes over the events of retained keys once (history/retention.h). A purge marker
+ * The walk skips the events of retained keys once (history/retention.h). A purge marker
  * removes those versions through the index. Only the end of a retention or hold makes the walk
  * start again further back.
  */

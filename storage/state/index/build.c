@@ -139,7 +139,7 @@ static ProtobufCBinaryData report_key(uint8_t *out, struct sr_bytes key)
     return (ProtobufCBinaryData){size, size > 0 ? memcpy(out, key.data, size) : NULL};
 }
 
-/* ---- Passing over the records ---- */
+/* ---- Scanning the records ---- */
 
 /* Each index that conflicts with the record fails, and so no longer covers it. Indexes are built
  * from the oldest, and extracted in that order, so a build fails only its own index. */

@@ -4,7 +4,7 @@
  *
  *    create ──► BUILDING ──► READY or FAILED ──drop──► DROPPING ──► removed
  *
- * A build and a drop both pass over the records in key order, one step for each command.
+ * A build and a drop both scan the records in key order, one step for each command.
  */
 #ifndef SR_STORAGE_STATE_INDEX_BUILD_H
 #define SR_STORAGE_STATE_INDEX_BUILD_H

@@ -31,7 +31,7 @@ struct sr_find_options {
 enum sr_api_error sr_find_prepare(const struct sr_view *view,
                                   const Strongroom__V1__FindRequest *request,
                                   const Strongroom__V1__IndexStatus **ret);
-/* Continues the page. SR_AGAIN: it has passed over SR_READ_BATCH_KEYS entries; call again with a
+/* Continues the page. SR_AGAIN: it has skipped SR_READ_BATCH_KEYS entries; call again with a
  * new view. Other errors are those of reading a value. */
 int sr_find_step(struct sr_find *find, const struct sr_find_options *options, struct sr_view *view,
                  struct sr_err *err);

@@ -199,7 +199,7 @@ static int compare_bytes(const void *a, const void *b)
     return sr_bytes_compare(*(const struct sr_bytes *)a, *(const struct sr_bytes *)b);
 }
 
-/* Whether the command replaces or deletes @key. A delete passes over hidden records. */
+/* Whether the command replaces or deletes @key. A delete skips hidden records. */
 static bool releases(const struct sr_index_plan *plan, struct sr_bytes key)
 {
     if (sr_view_hides(plan->change->view, key) != NULL) {

@@ -42,7 +42,7 @@ struct sr_index_conflict {
     struct sr_buf duplicate; /* the key that has its unique value, if any; the caller closes it */
 };
 
-/* Derives the entries of the live @version of @key anew, for the indexes in @state, and charges
+/* Derives the entries of the live @version of @key again, for the indexes in @state, and charges
  * @work. With a conflict, nothing changes. */
 int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *state,
                      struct sr_bytes key, const struct sr_version *version, struct sr_work *work,

@@ -3,7 +3,7 @@
  * Writes indexed records, and builds and drops indexes, in the runs that have a policy.
  *
  * The first index is unique, covers INDEXES_UNIQUE_PREFIX, and is never dropped, so that the model
- * can tell which puts it rejects.
+ * knows which puts it rejects.
  */
 #ifndef SR_TESTS_SIMULATION_WORKLOAD_INDEXES_H
 #define SR_TESTS_SIMULATION_WORKLOAD_INDEXES_H
