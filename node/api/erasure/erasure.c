@@ -278,21 +278,24 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
 }
 
 /* The checked clock ignores a jump of the wall clock (decision 0078). */
-static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static int reply_due(struct sr_api *api, struct sr_call *call,
+                     const Strongroom__V1__ListDueRequest *request)
 {
-    const Strongroom__V1__ListDueRequest *request = (const void *)message;
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_close) struct sr_buf body = {0};
-    int status = sr_view_open(api->env->store, &view, NULL);
-    if (status == SR_OK) {
-        status = sr_due_list(view, policy_of(api), sr_checked_clock(sr_clock_wall_ms()).earliest_ms,
-                             sr_bytes_from(request->page_token), &body, NULL);
-    }
-    if (status == SR_OK) {
-        struct sr_consensus_info info;
-        sr_consensus_info(api->env->consensus, &info);
-        api_reply_with(api, call, sr_view_revision(view), info.term, &body);
-    } else {
+    struct sr_consensus_info info;
+    SR_TRY(sr_view_open(api->env->store, &view, NULL));
+    SR_TRY(sr_due_list(view, policy_of(api), sr_checked_clock(sr_clock_wall_ms()).earliest_ms,
+                       sr_bytes_from(request->page_token), &body, NULL));
+    sr_consensus_info(api->env->consensus, &info);
+    api_reply_with(api, call, sr_view_revision(view), info.term, &body);
+    return SR_OK;
+}
+
+static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    int status = reply_due(api, call, (const Strongroom__V1__ListDueRequest *)message);
+    if (status != SR_OK) {
         sr_call_fail_api(call, status == SR_INVALID ? SR_API_PAGE_TOKEN
                                : status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS
                                                     : SR_API_STOPPED);

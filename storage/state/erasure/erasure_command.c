@@ -89,7 +89,9 @@ static int has_legacy(const struct sr_change *change, const struct sr_interval *
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_next(scan, &key, &version, err);
-        status = status == SR_OK ? is_legacy(change, key, revision, ret, err) : status;
+        if (status == SR_OK) {
+            SR_TRY(is_legacy(change, key, revision, ret, err));
+        }
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }

@@ -89,6 +89,14 @@ void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__Pendi
     }
 }
 
+/* SR_NOT_FOUND: @key has no version, although this member may not have removed the last yet. */
+static int find_history(struct sr_view *view, struct sr_bytes key, struct sr_err *err)
+{
+    struct sr_version newest;
+    SR_TRY(sr_view_get_any(view, key, INT64_MAX, &newest, err));
+    return sr_view_check_retained(view, key, &newest, err);
+}
+
 int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
                          struct sr_err *err)
 {
@@ -104,11 +112,7 @@ int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__Pendin
             hold != NULL && hold->subject.len == name.size ? SR_API_NONE : SR_API_SUBJECT_NOT_HELD;
         return SR_OK;
     }
-    struct sr_version newest;
-    int status = sr_view_get_any(step->change->view, name, INT64_MAX, &newest, err);
-    if (status == SR_OK) {
-        status = sr_view_check_retained(step->change->view, name, &newest, err);
-    }
+    int status = find_history(step->change->view, name, err);
     *step->error = hold != NULL             ? SR_API_SUBJECT_HELD
                    : status == SR_NOT_FOUND ? SR_API_KEY_NOT_FOUND
                                             : SR_API_NONE;
