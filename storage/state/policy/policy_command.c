@@ -627,7 +627,7 @@ static int change_index(struct step *step, const Strongroom__V1__PolicyChange *c
             change->advance_index < SR_INDEX_STEP_COST ? change->advance_index : SR_INDEX_STEP_COST;
         step->store->apply_context->audit.skip_entry = true;
     }
-    sr_work_spend(&step->change->cost->work, SR_INDEX_STEP_COST);
+    sr_work_spend(&step->change->cost->work, SR_SCAN_COST + cost);
     step->error = step->error != SR_API_NONE ? step->error : sr_cost_error(step->change->cost);
     return step->error == SR_API_NONE ? sr_index_advance(step->indexes, cost, step->err) : SR_OK;
 }
