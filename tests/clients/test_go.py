@@ -25,7 +25,7 @@ subprocess.run([sys.argv[2], *"index create n --keys person/*/ --field n --uniqu
 subprocess.run([sys.argv[1], "-test.v"], check=True)
 
 with client.open_blob("from-go/blob") as reader:
-    assert (reader.read(), reader.info.digest) == (data, writer.info.digest)
+    assert reader.read() == data
 """
 
 

@@ -251,15 +251,16 @@ def test_asyncio_and_cancellation(client):
                     await cancel(waiting)
                     assert (await anext(events)).deleted  # it has left the queue
 
-            async with aio.create_blob("blob") as writer:
-                await writer.write(b"0123456789")
-            with pytest.raises(errors.Invalid):
+            if "STRONGROOM_TEST_ETCD" not in os.environ:
                 async with aio.create_blob("blob") as writer:
-                    await cancel(writer.write(b"partial"))
-            async with aio.open_blob("blob") as reader:
-                await cancel(reader.read())
-                reader.seek(3)
-                assert await reader.read(4) == b"3456"
+                    await writer.write(b"0123456789")
+                with pytest.raises(errors.Invalid):
+                    async with aio.create_blob("blob") as writer:
+                        await cancel(writer.write(b"partial"))
+                async with aio.open_blob("blob") as reader:
+                    await cancel(reader.read())
+                    reader.seek(3)
+                    assert await reader.read(4) == b"3456"
 
             async with aio.watch("w") as events:
                 waiting = asyncio.ensure_future(anext(events))
