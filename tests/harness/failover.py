@@ -118,4 +118,4 @@ def export_lost(cluster, node, *options):
 
 
 def writes(lines):
-    return [(line["type"], line["key"], line.get("value")) for line in lines if line["type"] != "audit"]
+    return [(line["type"], line["key"], line.get("value")) for line in lines if line["type"] != "audit" and line["key"] != "letter"]

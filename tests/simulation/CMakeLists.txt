@@ -11,7 +11,7 @@ add_library(simulation STATIC
     failover/acceptor.c failover/failover.c failover/forks.c failover/operator.c
     member/member_backups.c member/threads.c failover/cutover.c failover/disaster.c failover/rehearsal.c
     backup/backup.c backup/erasures.c backup/restores.c backup/target.c
-    workload/clients.c workload/clients_read.c workload/indexes.c workload/leases.c workload/locks.c workload/request.c
+    workload/blobs.c workload/clients.c workload/clients_read.c workload/indexes.c workload/leases.c workload/locks.c workload/request.c
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
 target_link_libraries(simulation PUBLIC sr_api sr_backup_manager sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)

@@ -68,6 +68,7 @@ static void runs_are_not_idle(void **state)
         sum.renewals += one.renewals;
         sum.leases += one.leases;
         sum.late_renewals += one.late_renewals;
+        sum.blobs_read += one.blobs_read;
         sum.locks.acquired += one.locks.acquired;
         sum.locks.retried += one.locks.retried;
         sum.indexed += one.indexed;
@@ -98,6 +99,7 @@ static void runs_are_not_idle(void **state)
     assert_true(sum.renewals > 100);
     assert_true(sum.leases > 10);
     assert_true(sum.late_renewals > 10);
+    assert_true(sum.blobs_read > 100);
     assert_true(sum.locks.acquired > 50);
     assert_true(sum.locks.retried > 50);
     assert_true(sum.indexed > 500);

@@ -88,6 +88,7 @@ static uint64_t workloads_next(struct world *world)
     world_earlier(&next, watchers_next(world));
     world_earlier(&next, audit_next(world));
     world_earlier(&next, indexes_next(world));
+    world_earlier(&next, blobs_next(world));
     world_earlier(&next, leases_next(world));
     world_earlier(&next, users_next(world));
     return next;
@@ -100,6 +101,7 @@ static void workloads_step(struct world *world)
     locks_step(world);
     audit_step(world);
     indexes_step(world);
+    blobs_step(world);
     leases_step(world);
     users_step(world);
     watchers_step(world);
@@ -378,6 +380,7 @@ static void summarize(const struct world *world, struct world_summary *ret)
         .late_renewals = world->leases.renewed_late,
         .indexed = world->indexed,
         .audited = world->audit.checked,
+        .blobs_read = world->blobs.read,
         .locks = world->locks.counts,
         .snapshots = world->snapshots,
         .rollbacks = world->rollbacks,

@@ -39,6 +39,7 @@
 #include "tests/simulation/membership.h"
 #include "tests/simulation/network.h"
 #include "tests/simulation/rpc.h"
+#include "tests/simulation/workload/blobs.h"
 #include "tests/simulation/workload/clients.h"
 #include "tests/simulation/workload/indexes.h"
 #include "tests/simulation/workload/leases.h"
@@ -106,6 +107,7 @@ struct world {
     struct clients clients;
     struct history history;
     struct leases leases;
+    struct blobs blobs;
     struct locks locks;
     struct audit audit;
     uint64_t indexes_at_ns;
@@ -160,6 +162,7 @@ struct world_summary {
     uint64_t leases;  /* that ended */
     uint64_t audited; /* operations with an entry, on each member */
     uint64_t indexed; /* records that were compared with an index */
+    uint64_t blobs_read;
     struct lock_counts locks;
     struct watch_counts watched;
     struct user_counts calls;

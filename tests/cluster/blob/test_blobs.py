@@ -210,6 +210,20 @@ def test_space_returns(web):
     assert web.get("d") == 404
 
 
+def test_a_retained_version_keeps_its_chunks(web):
+    cluster = web.node.cluster
+    cluster.apply_policy({"storage.retention": [{"keys": "care/", "period": "8y"}]})
+    web.put("draft", DATA)
+    cluster.strongroom("blob", "move", "draft", "care/a")
+    revision = web.put("care/a", b"new") - 1
+    web.compact()
+    wait_for(lambda: search(cluster, "--operation", "blob.collect"), "the draft's reference to be deleted")
+    web.compact()
+    compacted = cluster.revision()
+    wait_for(lambda: metric(web.node, "compaction_progress_revision") == compacted, "the compaction")
+    assert (web.get(f"care/a?revision={revision}"), web.get(f"draft?revision={revision}")) == (DATA, 400)
+
+
 def test_an_upload_survives_the_loss_of_the_leader(tmp_path):
     def parts():
         yield DATA

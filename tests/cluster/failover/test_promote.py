@@ -74,6 +74,7 @@ def test_failover_fencing_and_rebuilding(make):
     s2.kill()
     put(cluster.leader(), b"a", b"lost")
     seen = put(cluster.leader(), b"person/1/name", b"Ada L.")
+    cluster.strongroom("blob", "put", "letter", "--file", __file__)
     cluster.strongroom("del", "leased")
     lose(cluster.primary)
     for node in cluster.secondary:
@@ -117,6 +118,7 @@ def test_failover_fencing_and_rebuilding(make):
     assert all(writes(lines) == lost[:len(writes(lines))] for lines in exports)
     complete = max(exports, key=len)
     assert writes(complete) == lost and complete[0]["previous_value"] == "2"
+    assert [line["data"][:6] for line in complete if line["type"] == "blob_data"] == ["# SPDX"]
     assert [line["entry"]["operation"] for line in complete if line["type"] == "audit"][-1] == "delete_range"
 
     lose(cluster.secondary)  # it stays fenced without any contact

@@ -121,6 +121,7 @@ static int restore_and_compare(struct world *world, struct sr_target *target,
     }
     if (status == SR_OK) {
         indexes_check(world, store);
+        blobs_check(world, store);
     }
     world->backup.counts.restores++;
     sr_store_close(store);

@@ -83,6 +83,7 @@ void check_durable(struct world *world)
         if (world_has_member(world, i)) {
             check_member_has_all(&world->members[i]);
             indexes_check(world, world->members[i].store);
+            blobs_check(world, world->members[i].store);
         }
     }
 }

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "proto/command.pb-c.h"
 #include "proto/message.h"
+#include "storage/state/blob/format.h"
 #include "storage/state/kv/command_values.h"
 #include "tests/simulation/world.h"
 
@@ -45,6 +46,7 @@ void model_close(struct model *model)
     sr_free(model->keys);
     sr_free(model->leases.list);
     sr_free(model->requests.list);
+    sr_free(model->internal.list);
     sr_free(model->erased.list);
 }
 
@@ -151,6 +153,64 @@ static void delete_keys(struct model *model, const Etcdserverpb__DeleteRangeRequ
     model->key_count = kept;
 }
 
+/* ---- Blobs, of one chunk each ---- */
+
+/* Sets the revision of an internal key; 0 deletes it, and -1 changes nothing. Returns the former
+ * one. */
+static int64_t swap_internal(struct model *model, struct sr_bytes key, int64_t revision)
+{
+    int64_t id = (int64_t)check_hash(0, key.data, key.size);
+    struct model_pair *pair = find_pair(&model->internal, id);
+    int64_t former = pair != NULL ? pair->value : 0;
+    if (pair != NULL && revision >= 0) {
+        pair->value = revision;
+    } else if (revision > 0) {
+        add_pair(&model->internal, id, revision);
+    }
+    return former;
+}
+
+static int64_t swap_part(struct model *model, ProtobufCBinaryData id, enum sr_blob_part part,
+                         int64_t revision)
+{
+    bool is_reference = part == SR_BLOB_REFERENCE;
+    struct sr_blob_name name =
+        sr_blob_name(id.data, part, is_reference ? (uint64_t)revision : 0, is_reference);
+    return swap_internal(model, sr_bytes_of(name.text), revision);
+}
+
+static void change_blob(struct model *model, const Strongroom__BlobChange *change)
+{
+    if (change->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_COLLECT) {
+        bool deletes = false;
+        for (size_t i = 0; i < change->collect->n_keys; i++) {
+            deletes |= swap_internal(model, sr_bytes_from(change->collect->keys[i]), 0) != 0;
+        }
+        model->revision += deletes;
+    } else if (change->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
+        swap_part(model, change->create->id, SR_BLOB_UPLOAD, ++model->revision);
+    } else if (swap_part(model, change->write->id, SR_BLOB_UPLOAD, -1) != 0) {
+        swap_part(model, change->write->id, SR_BLOB_UPLOAD, ++model->revision);
+        swap_part(model, change->write->id, SR_BLOB_CHUNK, model->revision);
+        swap_part(model, change->write->id, SR_BLOB_SUMMARIES, model->revision);
+    }
+}
+
+static void put_blob(struct model *model, Etcdserverpb__PutRequest request)
+{
+    const Etcdserverpb__BlobSource *source = request.blob;
+    size_t at = 0;
+    int64_t revision = source->copy.len == 0 ? swap_part(model, source->id, SR_BLOB_UPLOAD, -1)
+                       : find_key(model, source->copy, &at) ? key_at(model, at)->revision
+                                                            : 0;
+    if (request.value.len > 0 && revision == source->revision) {
+        request.value.len -= SR_BLOB_TRAILER_BYTES;
+        put(model, &request);
+        swap_part(model, source->id, SR_BLOB_REFERENCE, model->revision + 1);
+        swap_part(model, source->id, SR_BLOB_UPLOAD, 0);
+    }
+}
+
 /* ---- Commands ---- */
 
 static bool holds(const struct model *model, const Etcdserverpb__Compare *compare)
@@ -238,8 +298,13 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
     struct model *model = &world->model;
     size_t before = model->event_count;
     switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_BLOB:
+        change_blob(model, command->blob);
+        break;
     case STRONGROOM__COMMAND__OPERATION_PUT:
-        if (command->key_epoch == 0 || command->key_epoch >= model->rotated_epoch) {
+        if (command->put->blob != NULL) {
+            put_blob(model, *command->put);
+        } else if (command->key_epoch == 0 || command->key_epoch >= model->rotated_epoch) {
             model->keyed |=
                 command->key_epoch == 0 ? 0 : UINT64_C(1) << subject_number(command->put->key);
             put(model, command->put);

@@ -46,6 +46,7 @@ struct model {
     size_t key_count;
     struct model_table leases; /* number 0: it has ended */
     struct model_table requests;
+    struct model_table internal; /* the hash of each internal key of blobs, and its revision */
     bool has_dictionary;
     int64_t policy_revision;  /* at which the policy took effect; 0: it has not */
     int64_t policy_compacted; /* the compact revision then */

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Uploads, copies, deletes, and collects blobs, in the runs that have indexes.
+ */
+#ifndef SR_TESTS_SIMULATION_WORKLOAD_BLOBS_H
+#define SR_TESTS_SIMULATION_WORKLOAD_BLOBS_H
+
+#include <stdint.h>
+
+struct sr_store;
+struct world;
+
+struct blobs {
+    uint64_t at_ns;
+    uint32_t step; /* counts the commands of uploads, three for each */
+    uint64_t read; /* versions, by the checks */
+};
+
+uint64_t blobs_next(const struct world *world);
+void blobs_step(struct world *world);
+/* The invariant: each version of a blob that @store can read has the data of its digest. */
+void blobs_check(struct world *world, struct sr_store *store);
+
+#endif
