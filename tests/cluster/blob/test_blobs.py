@@ -172,7 +172,7 @@ def test_a_blob_has_no_index_entry(web):
 
 
 def test_a_slow_download_keeps_its_version_in_bounded_memory(web):
-    data = DATA * 20
+    data = DATA * 61  # more than one group of 128 chunks
     web.put("a", data)
     with web.connect() as one, web.connect() as other:
         for connection in (one, other):
@@ -213,15 +213,15 @@ def test_space_returns(web):
 def test_a_retained_version_keeps_its_chunks(web):
     cluster = web.node.cluster
     cluster.apply_policy({"storage.retention": [{"keys": "care/", "period": "8y"}]})
-    web.put("draft", DATA)
-    cluster.strongroom("blob", "move", "draft", "care/a")
+    web.put("inbox", DATA)
+    cluster.strongroom("blob", "move", "inbox", "care/a")
     revision = web.put("care/a", b"new") - 1
     web.compact()
-    wait_for(lambda: search(cluster, "--operation", "blob.collect"), "the draft's reference to be deleted")
+    wait_for(lambda: search(cluster, "--operation", "blob.collect"), "the inbox's reference to be deleted")
     web.compact()
     compacted = cluster.revision()
-    wait_for(lambda: metric(web.node, "compaction_progress_revision") == compacted, "the compaction")
-    assert (web.get(f"care/a?revision={revision}"), web.get(f"draft?revision={revision}")) == (DATA, 400)
+    wait_for(lambda: metric(web.node, "compaction_progress_revision") >= compacted, "the compaction")
+    assert (web.get(f"care/a?revision={revision}"), web.get(f"inbox?revision={revision}")) == (DATA, 400)
 
 
 def test_an_upload_survives_the_loss_of_the_leader(tmp_path):
