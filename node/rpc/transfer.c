@@ -71,7 +71,7 @@ static bool parse_range(const char *text, int64_t size, int64_t *ret_first, int6
 static void describe(struct sr_call *public_call, int64_t size, const uint8_t digest[32])
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    struct rpc_transfer *transfer = rpc_transfer_of(call);
+    struct rpc_transfer *transfer = sr_container(public_call->http, struct rpc_transfer, http);
     const char *condition = header(call, "if-range");
     int64_t first = 0;
     int64_t end = size;
