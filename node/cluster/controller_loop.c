@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "base/worker.h"
 #include "node/cluster/audit.h"
-#include "node/cluster/blobs.h"
+#include "node/cluster/blob/task.h"
 #include "node/cluster/erasure.h"
 #include "node/cluster/policy/task.h"
 #include "proto/command.h"

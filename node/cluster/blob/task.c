@@ -3,7 +3,7 @@
  * Takes one step through the uploads in each round. A pass through all blobs follows a compaction,
  * an expired upload, or an election.
  */
-#include "node/cluster/blobs.h"
+#include "node/cluster/blob/task.h"
 
 #include "base/clock.h"
 

@@ -2,8 +2,8 @@
  *
  * Frees the garbage of blobs, on the leader's controller thread (decision 0175).
  */
-#ifndef SR_NODE_CLUSTER_BLOBS_H
-#define SR_NODE_CLUSTER_BLOBS_H
+#ifndef SR_NODE_CLUSTER_BLOB_TASK_H
+#define SR_NODE_CLUSTER_BLOB_TASK_H
 
 #include "node/cluster/controller_loop.h"
 #include "storage/state/blob/garbage.h"
