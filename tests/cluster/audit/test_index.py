@@ -29,7 +29,7 @@ def indexed(tmp_path_factory):
         configure(cluster.nodes)
         cluster.start()
         for line in ("put person/1/a x --on-behalf-of nurse", "put person/10/a x", "get person/ --prefix", "get person/1/ --prefix",
-                     "get person/1/a/part/ --prefix", "put ward/1 x"):
+                     "get person/1/a --prefix", "put ward/1 x"):
             pad(cluster, 0.1)
             cluster.strongroom(*line.split(), check=False)
         pad(cluster, 0.1)
