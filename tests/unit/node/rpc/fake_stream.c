@@ -117,3 +117,9 @@ enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)
     (void)stream;
     return SR_TLS_GOOD;
 }
+
+const char *sr_stream_server_name(const struct sr_stream *stream)
+{
+    (void)stream;
+    return NULL;
+}
