@@ -121,9 +121,10 @@ static const struct sr_config *install(struct sr_node *node, struct generation *
     return config;
 }
 
+/* Passes the installed @generation to all components except backups. */
 static void configure(struct sr_node *node, struct generation *generation)
 {
-    const struct sr_config *config = install(node, generation);
+    const struct sr_config *config = node->config;
     results.zone = sr_config_self(config)->zone;
     sr_log_set(config->log.level, config->log.format);
     sr_descriptors_raise(config->client.max_connections);
@@ -147,6 +148,7 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
     SR_TRY(sr_certificates_replace(node->certificates, prepared->bundles, renewed, err));
     bool switches_backups = sr_settings_have(applied, "backup") || node->are_backups_rejected;
     if (applied->count > 0 || switches_backups) {
+        (void)install(node, prepared->generation);
         configure(node, prepared->generation);
         prepared->generation = NULL;
     }
@@ -310,10 +312,11 @@ void sr_node_follow_policy(void *arg)
                                 &changes_backup);
         /* After a crash, the node must not start with an older policy. */
         sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
-        configure(node, generation);
+        (void)install(node, generation);
         if (changes_backup) {
             switch_backups(node);
         }
+        configure(node, generation); /* last: clients then see this version as active */
         results.policy_version = node->config->policy_version;
         log_policy(node->config);
     }
