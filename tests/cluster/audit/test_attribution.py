@@ -160,7 +160,8 @@ def test_an_application_can_erase_the_subjects_of_its_role(cluster):
                     field(1, subject) + field(2, "article 17"), timeout=WAIT_TIMEOUT_S)
             except grpc.RpcError as error:
                 return error.code()
-        return response[2 + response[1]:][:2]  # the field after the header
+        state = response[2 + response[1]:][:2]  # the field after the header, unless it is 0
+        return state if state[:1] == field(2, 1)[:1] else b""
 
     denied, hidden, none = grpc.StatusCode.PERMISSION_DENIED, field(2, 1), b""
     assert call("Erase", "person/3/") == denied

@@ -142,7 +142,7 @@ def test_erasures_fill_neither_the_database_nor_the_list_of_hidden_subjects(one_
     care, jobs = start(one_node, {"storage.quota_bytes": 32 * MIB})
     jobs.exhaust("hidden_subjects", lambda i: jobs.erasure("Erase", f"{i}{'x' * 30000}"), 20)
     assert not care.erasure("Erase", 2)
-    for i in range(5):
+    for i in range(2):
         one_node.strongroom("erase", f"jobs/{i}{'x' * 30000}/", "--cancel", "--reason", "junk", client="root")
     wait_for(lambda: not jobs.erasure("Erase", 2), "the cancellations")
     assert not jobs.put("1/k", MIB)

@@ -72,7 +72,8 @@ def test_a_node_spares_the_subject_keys_of_a_directory_that_replaced_its_own(nod
     """As when a volume is mounted late. The node's last flush must not write or destroy keys there."""
     node.cluster.start()
     node.cluster.put("person/2/a", "v")
-    change(node, "rm -rf ../moved; mv $PWD ../moved; cp -a ../saved $PWD; mv $PWD/state/subjects.* $PWD/state/subjects.99")
+    change(node, "rm -rf ../moved; mv $PWD ../moved; cp -a ../saved $PWD; "
+                 "for f in $PWD/state/subjects.*; do mv $f $PWD/state/subjects.99; done")
     assert node.wait_exit() == 4
     assert [path.name for path in node.data_dir.glob("state/subjects.*")] == ["subjects.99"]
 
