@@ -67,6 +67,9 @@ data:
       password_min_classes: 3
       password_min_length: 12
       required: true
+    client:
+      max_request_bytes: 3670016
+      max_txn_ops: 4096
     cluster:
       administrators:
       - root

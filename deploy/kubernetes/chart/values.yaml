@@ -43,6 +43,7 @@ config:
 policy:
   audit: {enabled: true}
   auth: {required: true, password_min_length: 12, password_min_classes: 3}
+  client: {max_request_bytes: 3670016, max_txn_ops: 4096}
   cluster:
     administrators: [root, officer]
 
