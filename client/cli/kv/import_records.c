@@ -10,7 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/check.h"
+#include "base/hex.h"
 #include "client/cli/kv/loader.h"
+#include "proto/blob.h"
+#include "storage/encryption/evp.h"
 
 #define CHUNK_BYTES    65536
 #define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
@@ -30,6 +34,9 @@ struct pass {
     json_int_t blob_size;
     json_int_t blob_offset;
     bool uploads_blob;
+    struct sr_buf digest; /* in hexadecimal; empty: none was given */
+    struct sr_buf unhashed;
+    struct sr_buf hashes; /* of its chunks */
 };
 
 static bool has_type(const json_t *object, const char *type)
@@ -38,15 +45,42 @@ static bool has_type(const json_t *object, const char *type)
     return text != NULL && strcmp(text, type) == 0;
 }
 
-static void add_blob_data(struct pass *pass, struct strongroom_bytes data)
+/* Hashes @data, which ends at blob_offset. False: the blob is complete, and has another digest. */
+static bool verify_blob(struct pass *pass, struct strongroom_bytes data)
+{
+    bool is_last = pass->blob_offset == pass->blob_size;
+    struct sr_buf *rest = &pass->unhashed;
+    uint8_t hash[SR_DIGEST_BYTES];
+    sr_buf_append(rest, data.data, data.size);
+    while (rest->size >= (is_last ? 1 : SR_BLOB_CHUNK_BYTES)) {
+        size_t size = rest->size < SR_BLOB_CHUNK_BYTES ? rest->size : SR_BLOB_CHUNK_BYTES;
+        sr_check(sr_digest_of((struct sr_bytes){rest->data, size}, hash));
+        sr_buf_append(&pass->hashes, hash, sizeof(hash));
+        sr_buf_consume(rest, size);
+    }
+    if (!is_last) {
+        return true;
+    }
+    char text[2 * sizeof(hash) + 1];
+    sr_check(sr_digest_of(sr_buf_bytes(&pass->hashes), hash));
+    sr_buf_clear(&pass->hashes);
+    return sr_bytes_equal(sr_buf_bytes(&pass->digest),
+                          sr_bytes_of(sr_hex(hash, sizeof(hash), text)));
+}
+
+static int add_blob_data(struct pass *pass, struct strongroom_bytes data, struct sr_err *err)
 {
     pass->blob_offset += (json_int_t)data.size;
+    if (pass->digest.size > 0 && !verify_blob(pass, data)) {
+        return sr_err_set(err, SR_INVALID, "the blob does not match its digest");
+    }
     if (pass->uploads_blob) {
         loader_write_blob(pass->loader, data);
     }
     if (pass->uploads_blob && pass->blob_offset == pass->blob_size) {
         loader_end_blob(pass->loader);
     }
+    return SR_OK;
 }
 
 static int process_blob_data(struct pass *pass, const json_t *object, struct sr_err *err)
@@ -61,8 +95,7 @@ static int process_blob_data(struct pass *pass, const json_t *object, struct sr_
     if ((json_int_t)pass->value.size > pass->blob_size - pass->blob_offset) {
         return sr_err_set(err, SR_INVALID, "the blob has more data than its size");
     }
-    add_blob_data(pass, text_of(&pass->value));
-    return SR_OK;
+    return add_blob_data(pass, text_of(&pass->value), err);
 }
 
 /* Reads the size of a blob, or the value of another record. */
@@ -74,6 +107,9 @@ static int parse_content(struct pass *pass, const json_t *object, struct sr_err 
         pass->blob_size = json_is_integer(size) ? json_integer_value(size) : -1;
         pass->blob_offset = 0;
         pass->uploads_blob = false;
+        struct sr_bytes digest = sr_json_utf8(json_object_get(object, "digest"));
+        sr_buf_clear(&pass->digest);
+        sr_buf_append(&pass->digest, digest.data, digest.size);
         return pass->blob_size >= 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the blob has no size");
     }
     SR_TRY(text_from_json(object, "value", &pass->value, err));
@@ -88,6 +124,10 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
 {
     if (pass->blob_offset < pass->blob_size) {
         return process_blob_data(pass, object, err);
+    }
+    if (json_object_get(object, "deleted") != NULL) { /* the oldest version would be written last */
+        return sr_err_set(err, SR_INVALID,
+                          "this is history; use `strongroom export` without --subject");
     }
     SR_TRY(text_from_json(object, "key", &pass->key, err));
     SR_TRY(parse_content(pass, object, err));
@@ -105,11 +145,11 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     } else if (has_type(object, "blob")) {
         pass->uploads_blob = true;
         loader_begin_blob(pass->loader, text_of(&pass->key));
-        add_blob_data(pass, strongroom_text("")); /* ends an empty one */
     } else {
         loader_put(pass->loader, text_of(&pass->key), text_of(&pass->value));
     }
-    return SR_OK;
+    /* An empty blob ends here. */
+    return has_type(object, "blob") ? add_blob_data(pass, strongroom_text(""), err) : SR_OK;
 }
 
 static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_json_tree *tree,
@@ -187,6 +227,9 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     progress_clear();
     sr_buf_wipe(&pass->key);
     sr_buf_wipe(&pass->value);
+    sr_buf_wipe(&pass->digest);
+    sr_buf_wipe(&pass->unhashed);
+    sr_buf_wipe(&pass->hashes);
     SR_TRY(status);
     return pass->blob_offset == pass->blob_size
                ? SR_OK
