@@ -251,6 +251,7 @@ enum sr_grpc_code {
     X(DICTIONARY_NOT_FOUND, NOT_FOUND, "strongroom: no dictionary has this name and version")      \
     X(DICTIONARY_PERMANENT, FAILED_PRECONDITION,                                                   \
       "strongroom: a policy has named this dictionary, so stored values may need it")              \
+    X(BLOB_CONDITION, FAILED_PRECONDITION, "strongroom: the record does not meet the condition")   \
     X(INDEX_DUPLICATE, FAILED_PRECONDITION,                                                        \
       "strongroom: another record has this value in a unique index")                               \
     X(INDEX_VALUE, INVALID_ARGUMENT,                                                               \
@@ -265,7 +266,8 @@ enum sr_grpc_code {
       "strongroom: the index is being built or dropped, or has failed")                            \
     X(TOO_MANY_INDEXES, FAILED_PRECONDITION, "strongroom: a cluster has at most 64 indexes")       \
     X(FIND_INVALID, INVALID_ARGUMENT,                                                              \
-      "strongroom: a lookup takes a value or bounds of at most 128 bytes, and no negative limit")  \
+      "strongroom: a lookup takes a value, bounds of at most 128 bytes, or \"all\", and no "       \
+      "negative limit")                                                                            \
     X(SUBJECT_HELD, FAILED_PRECONDITION, "strongroom: the subject is under a legal hold")          \
     X(SUBJECT_NOT_HELD, FAILED_PRECONDITION, "strongroom: the subject is not under a legal hold")  \
     X(SUBJECT_CHANGED, FAILED_PRECONDITION,                                                        \

@@ -27,6 +27,10 @@ struct sr_http {
     bool is_upload;
     struct sr_buf key;
     int64_t revision;
+    /* What an upload requires of the record. Set is_unmet before failing because of it. */
+    enum { SR_HTTP_ALWAYS, SR_HTTP_IF_ABSENT, SR_HTTP_IF_PRESENT, SR_HTTP_IF_EQUAL } condition;
+    char descriptor[128]; /* for IF_EQUAL */
+    bool is_unmet;
     /* Moves the next chunk of an upload to the empty @out, which stays so after the last. False:
      * retry in on_wake. */
     bool (*receive)(struct sr_call *call, struct sr_buf *out);

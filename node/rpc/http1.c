@@ -302,6 +302,7 @@ const char *rpc_http_reason(const char *status)
                                         "405 Method Not Allowed",
                                         "408 Request Timeout",
                                         "409 Conflict",
+                                        "412 Precondition Failed",
                                         "416 Range Not Satisfiable",
                                         "429 Too Many Requests",
                                         "431 Request Header Fields Too Large",

@@ -75,7 +75,13 @@ static void describe(struct sr_call *public_call, int64_t size, const uint8_t di
     const char *condition = header(call, "if-range");
     int64_t first = 0;
     int64_t end = size;
-    snprintf(transfer->etag, sizeof(transfer->etag), "\"%s\"", sr_hex(digest, 32, (char[65]){0}));
+    snprintf(transfer->etag, sizeof(transfer->etag), "\"%" PRId64 "-%s\"", size,
+             sr_hex(digest, 32, (char[65]){0}));
+    const char *tags = header(call, "if-match");
+    if (tags != NULL && strcmp(tags, "*") != 0 && strstr(tags, transfer->etag) == NULL) {
+        memcpy(transfer->status, "412", 4);
+        return;
+    }
     bool has_range = call->method == RPC_GET &&
                      (condition == NULL || strcmp(condition, transfer->etag) == 0) &&
                      parse_range(header(call, "range"), size, &first, &end);
@@ -161,6 +167,36 @@ void rpc_transfer_end_of_request(struct rpc_call *call)
 
 /* ---- The request ---- */
 
+/* Returns why the headers of an upload are invalid, or NULL. Ignoring one could destroy a blob. */
+static const char *parse_upload(const struct rpc_call *call, struct sr_http *http)
+{
+    const char *match = header(call, "if-match");
+    const char *none = header(call, "if-none-match");
+    char size[20];
+    char digest[65];
+    int end = 0;
+    if (header(call, "content-range") != NULL || header(call, "content-encoding") != NULL ||
+        call->call.cancels_request) {
+        return "strongroom: a PUT cannot be partial, encoded, or canceled";
+    }
+    if (match == NULL && none == NULL) {
+        http->condition = SR_HTTP_ALWAYS;
+    } else if (match == NULL && strcmp(none, "*") == 0) {
+        http->condition = SR_HTTP_IF_ABSENT;
+    } else if (none == NULL && strcmp(match, "*") == 0) {
+        http->condition = SR_HTTP_IF_PRESENT;
+    } else if (none == NULL &&
+               sscanf(match, "\"%19[0-9]-%64[0-9a-f]\"%n", size, digest, &end) == 2 &&
+               match[end] == 0) {
+        http->condition = SR_HTTP_IF_EQUAL;
+        snprintf(http->descriptor, sizeof(http->descriptor), SR_BLOB_DESCRIPTOR "%s digest=%s",
+                 size, digest);
+    } else {
+        return "strongroom: a PUT takes If-Match with * or one ETag, or If-None-Match with *";
+    }
+    return NULL;
+}
+
 const char *rpc_transfer_begin(struct rpc_call *call)
 {
     static const char query[] = "?revision=";
@@ -184,15 +220,7 @@ const char *rpc_transfer_begin(struct rpc_call *call)
     if (*at != 0 || http->revision < 0) {
         return "strongroom: the only parameter is the revision of a download";
     }
-    /* Ignoring one of these could destroy a blob. */
-    static const char *const unsupported[] = {"content-range", "content-encoding", "if-match",
-                                              "if-none-match"};
-    for (size_t i = 0; http->is_upload && i < sizeof(unsupported) / sizeof(*unsupported); i++) {
-        if (header(call, unsupported[i]) != NULL) {
-            return "strongroom: a PUT cannot be partial, encoded, or conditional";
-        }
-    }
-    return NULL;
+    return http->is_upload ? parse_upload(call, http) : NULL;
 }
 
 /* A page can point its own domain at a local proxy (DNS rebinding), and its GET then has no Origin.

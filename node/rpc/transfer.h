@@ -15,7 +15,7 @@ struct rpc_transfer {
     uint64_t received; /* bytes of the request's body */
     /* The response to a download. */
     char status[4];
-    char etag[72];
+    char etag[96];
     char content_range[72]; /* may be empty */
     size_t content_length;
 };

@@ -189,6 +189,7 @@ void rpc_web_fail(struct rpc_call *call, const char *status, enum sr_grpc_code c
     if (code != SR_GRPC_OK) { /* an empty stream can finish with OK */
         put_error(call, code, text, &call->reply);
     }
+    status = call->call.http != NULL && call->call.http->is_unmet ? "412" : status;
     send_reply(call, status[0] == '2' ? http_statuses[code] : status, JSON);
 }
 

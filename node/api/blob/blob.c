@@ -12,8 +12,11 @@
 #include "proto/command.h"
 #include "proto/validate.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/source.h"
+
+#define UPLOAD_SPACE_PERCENT 95
 
 /* ---- Uploads ---- */
 
@@ -37,12 +40,23 @@ bool api_resolve_blobs(struct sr_api *api, struct api_pending *pending,
     return status == SR_OK;
 }
 
+/* Large uploads stop before the database is full. Otherwise one that cannot fit would stop all
+ * writes until the next compaction. */
+static bool has_space_at(struct sr_api *api, uint64_t offset)
+{
+    const struct sr_space space = sr_store_space(api->env->store);
+    int64_t limit = space.capacities[SR_RESOURCE_DATABASE];
+    return api_accepts_puts(api) &&
+           (offset == 0 || limit == 0 ||
+            space.totals[SR_RESOURCE_DATABASE] < limit / 100 * UPLOAD_SPACE_PERCENT);
+}
+
 static enum sr_api_error validate(struct sr_api *api,
                                   const Strongroom__V1__BlobUploadRequest *request,
                                   Strongroom__BlobChange__ChangeCase kind)
 {
     uint64_t offset = (uint64_t)request->offset;
-    if (kind != STRONGROOM__BLOB_CHANGE__CHANGE_ABORT && !api_accepts_puts(api)) {
+    if (kind != STRONGROOM__BLOB_CHANGE__CHANGE_ABORT && !has_space_at(api, offset)) {
         return SR_API_NO_SPACE;
     }
     if ((request->data.len > 0) != (kind == STRONGROOM__BLOB_CHANGE__CHANGE_WRITE) ||

@@ -2,9 +2,10 @@
  *
  * Serves a plain HTTP transfer with the calls that a client library would make, one at a time:
  *
- *    PUT  Blob.Create, Blob.Write for each chunk, and KV.Put; Blob.Abort if it does not get that
- * far GET  Blob.Read for the size, and then for each chunk at that version
+ * - PUT: Blob.Create, Blob.Write for each chunk, and KV.Txn. Blob.Abort if that publishes nothing.
+ * - GET: Blob.Read for the size, and then for each chunk at that version.
  */
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
 #include "node/api/blob/blob.h"
@@ -14,6 +15,7 @@
 #include "proto/command.h"
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
+#include "storage/encryption/evp.h"
 
 /* A subrequest that fails with UNAVAILABLE, as in an election, is retried this often and long. */
 #define RETRY_PAUSE_MS 100
@@ -25,11 +27,13 @@ struct transfer {
     struct sr_buf data; /* to write or to send */
     int64_t offset;     /* of that data */
     int64_t end;        /* of a download */
-    int64_t revision;   /* likewise */
+    int64_t revision;   /* of a download, or of the upload's creation */
     bool has_begun;     /* the upload exists, or the download is described */
     bool is_complete;   /* all chunks of the upload are written */
     uint8_t upload[SR_BLOB_UPLOAD_BYTES];
     uint8_t request_id[SR_REQUEST_ID_BYTES];
+    /* A hash chain of the request, if it has an ID. A retry has another upload, but this tag. */
+    uint8_t tag[2 * SR_DIGEST_BYTES];
     bool has_sent; /* a subrequest, whose result is not handled yet */
     uint64_t first_failure_ms;
     uint64_t retry_ms;
@@ -69,7 +73,30 @@ static void abort_upload(struct api_subrequest *subrequest)
     send_upload(transfer_of(subrequest), "/strongroom.v1.Blob/Abort");
 }
 
-static void publish(struct transfer *transfer)
+static void add_to_tag(struct transfer *transfer, const struct sr_call *call, struct sr_bytes data)
+{
+    if (call->has_request_id) {
+        sr_check(
+            sr_digest_of(data, transfer->tag + SR_DIGEST_BYTES) &&
+            sr_digest_of((struct sr_bytes){transfer->tag, sizeof(transfer->tag)}, transfer->tag));
+    }
+}
+
+static Etcdserverpb__Compare compare_of(const struct sr_http *http)
+{
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT; /* the version equals 0 */
+    compare.key = sr_binary_from(sr_buf_bytes(&http->key));
+    if (http->condition == SR_HTTP_IF_PRESENT) {
+        compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+    } else if (http->condition == SR_HTTP_IF_EQUAL) {
+        compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+        compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
+        compare.value = sr_binary_from(sr_bytes_of(http->descriptor));
+    }
+    return compare;
+}
+
+static void publish(struct transfer *transfer, const struct sr_http *http)
 {
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__BlobSource source = ETCDSERVERPB__BLOB_SOURCE__INIT;
@@ -77,9 +104,18 @@ static void publish(struct transfer *transfer)
     source.size = transfer->offset;
     put.key = sr_binary_from(sr_buf_bytes(&transfer->key));
     put.blob = &source;
+    Etcdserverpb__Compare compare = compare_of(http);
+    Etcdserverpb__RequestOp op = SR_ONEOF(Etcdserverpb__RequestOp, ETCDSERVERPB__REQUEST_OP,
+                                          request, REQUEST_REQUEST_PUT, request_put, &put);
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.compare = (Etcdserverpb__Compare *[]){&compare};
+    txn.n_compare = http->condition != SR_HTTP_ALWAYS;
+    txn.success = (Etcdserverpb__RequestOp *[]){&op};
+    txn.n_success = 1;
     transfer->is_complete = true;
     transfer->subrequest.request_id = transfer->request_id;
-    send_request(transfer, "/etcdserverpb.KV/Put", &put.base);
+    transfer->subrequest.request_tag = transfer->tag;
+    send_request(transfer, "/etcdserverpb.KV/Txn", &txn.base);
 }
 
 static void continue_upload(struct transfer *transfer, struct sr_call *call)
@@ -94,20 +130,34 @@ static void continue_upload(struct transfer *transfer, struct sr_call *call)
         send_upload(transfer, "/strongroom.v1.Blob/Write");
     } else {
         sr_buf_close(&transfer->data);
-        publish(transfer);
+        publish(transfer, call->http);
+    }
+}
+
+static void on_published(struct transfer *transfer, struct sr_call *call)
+{
+    struct api_subrequest *subrequest = &transfer->subrequest;
+    SR_AUTO_PTR(sr_message_free)
+    Etcdserverpb__TxnResponse *response =
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
+    if (response != NULL && response->succeeded) {
+        const Etcdserverpb__PutResponse put = ETCDSERVERPB__PUT_RESPONSE__INIT;
+        bool is_replay = response->header->revision < transfer->revision;
+        api_subrequest_reply(subrequest, response->header->revision, &put.base);
+        subrequest->on_client_gone = is_replay ? abort_upload : NULL;
+    } else if (response != NULL) {
+        call->http->is_unmet = true;
+        api_subrequest_fail_api(subrequest, SR_API_BLOB_CONDITION);
     }
 }
 
 static void on_uploaded(struct transfer *transfer)
 {
-    /* A PutResponse has the same header. */
     SR_AUTO_PTR(sr_message_free)
     Strongroom__V1__BlobUploadResponse *response = api_subrequest_response(
         &transfer->subrequest, &strongroom__v1__blob_upload_response__descriptor);
-    if (response != NULL && transfer->is_complete) {
-        const Etcdserverpb__PutResponse put = ETCDSERVERPB__PUT_RESPONSE__INIT;
-        api_subrequest_reply(&transfer->subrequest, response->header->revision, &put.base);
-    } else if (response != NULL && !transfer->has_begun) {
+    if (response != NULL && !transfer->has_begun) {
+        transfer->revision = response->header->revision;
         memcpy(transfer->upload, response->upload.data, sizeof(transfer->upload));
         transfer->has_begun = true;
         transfer->subrequest.on_client_gone = abort_upload;
@@ -167,7 +217,10 @@ static void handle_result(struct transfer *transfer, struct sr_call *call, uint6
         transfer->retry_ms = now_ms + RETRY_PAUSE_MS;
     } else if (subrequest->code != SR_GRPC_OK) {
         api_subrequest_forward_error(subrequest);
+    } else if (transfer->is_complete) {
+        on_published(transfer, call);
     } else if (call->http->is_upload) {
+        add_to_tag(transfer, call, sr_buf_bytes(&transfer->data));
         on_uploaded(transfer);
     } else {
         on_read(transfer, call);
@@ -215,7 +268,14 @@ void api_blob_http(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
     }
     struct transfer *transfer = sr_zalloc(sizeof(*transfer));
     sr_buf_append(&transfer->key, call->http->key.data, call->http->key.size);
-    sr_random_bytes(transfer->request_id, sizeof(transfer->request_id));
+    if (call->has_request_id) {
+        memcpy(transfer->request_id, call->request_id, sizeof(transfer->request_id));
+    } else {
+        sr_random_bytes(transfer->request_id, sizeof(transfer->request_id));
+    }
+    transfer->tag[0] = (uint8_t)call->http->condition;
+    add_to_tag(transfer, call, sr_bytes_of(call->http->descriptor));
+    add_to_tag(transfer, call, sr_buf_bytes(&transfer->key));
     transfer->revision = call->http->revision;
     transfer->subrequest.is_transfer = true;
     transfer->subrequest.close = close_transfer;

@@ -230,6 +230,11 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
         memcpy(subrequest->call.request_id, subrequest->request_id,
                sizeof(subrequest->call.request_id));
     }
+    if (subrequest->request_tag != NULL) {
+        subrequest->call.has_request_tag = true;
+        memcpy(subrequest->call.request_tag, subrequest->request_tag,
+               sizeof(subrequest->call.request_tag));
+    }
     api_dispatch(subrequest->api, &subrequest->call, 0);
 }
 

@@ -82,7 +82,7 @@ def test_http(web):
     for data in (b"", b"x", DATA[:MIB]):
         web.put("a/b%00", iter([data]))  # chunked
         assert web.get("a/b%00") == data
-    path, size, tag = f"blobs/a/b%00?revision={first}", len(DATA), f'"{digest(DATA)}"'
+    path, size, tag = f"blobs/a/b%00?revision={first}", len(DATA), f'"{len(DATA)}-{digest(DATA)}"'
     status, body, headers = web.send("HEAD", path)
     assert (status, body, headers["etag"], headers["content-length"]) == (200, b"", tag, str(size))
     for text, start, end in (("0-0", 0, 1), (f"{MIB - 1}-{MIB}", MIB - 1, MIB + 1), ("-7", size - 7, size), ("5-", 5, size),
@@ -93,7 +93,7 @@ def test_http(web):
         assert web.send("GET", path, None, {"Range": "bytes=" + text})[0] == status
     assert web.send("GET", path, None, {"Range": "bytes=0-0", "If-Range": '"other"'})[:2] == (200, DATA)
     assert [web.get(key) for key in ("none", "", "a%", "a%0", "a?x=1", "a?revision=")] == [404] + [400] * 5
-    assert web.send("DELETE", path)[0] == 405 and web.send("PUT", "blobs/a", b"", {"If-Match": tag})[0] == 400
+    assert web.send("DELETE", path)[0] == 405 and web.send("PUT", "blobs/a", b"", {"Content-Encoding": "gzip"})[0] == 400
     for name in ("Origin", "Sec-Fetch-Site", "Host"):
         assert web.send("GET", path, None, {name: "pages.example"})[0] == 403
 
@@ -103,6 +103,55 @@ def test_http(web):
     subprocess.run([*curl, "-T-"], input=DATA, check=True)
     assert subprocess.run([*curl, "-T-", "-H", "Content-Length: 9"], input=b"short", check=False).returncode != 0
     assert subprocess.check_output(curl) == DATA
+
+
+def test_http_conditions_and_retries_lose_no_correction(one_node):
+    start_with_subjects(one_node)
+    web, key = Web(one_node.nodes[0]), "person/1/a"
+
+    def put(data, headers, name=key):
+        return web.send("PUT", "blobs/" + name, data, headers)[:2]
+
+    once = {"strongroom-request-id": "1" * 32}
+    assert put(b"x", {"If-Match": "*"})[0] == 412
+    first = put(DATA, once)
+    tag = web.send("HEAD", "blobs/" + key)[2]["etag"]
+    resume = "GET", "blobs/" + key, None, {"Range": "bytes=2-", "If-Match": tag}
+    assert web.send(*resume)[:2] == (206, DATA[2:])
+    assert [put(data, {"If-Match": tag})[0] for data in (b"corrected", b"stale")] == [200, 412]
+    assert web.send(*resume)[:2] == (412, b"")
+    assert put(DATA, once) == first
+    assert b"already used" in put(b"x" + DATA[1:], once)[1] and b"already used" in put(DATA, once, "b")[1]
+    for headers in ({**once, "strongroom-request-cancel": "true"}, {"If-Match": tag[:-1]}, {"If-None-Match": tag}):
+        assert put(b"", headers)[0] == 400
+    assert [put(b"x", {"If-None-Match": "*"}, name)[0] for name in (key, "b")] == [412, 200]
+    assert web.get(key) == b"corrected" and put(b"x", {"If-Match": "*"})[0] == 200
+
+
+def test_an_upload_that_cannot_fit_leaves_space_for_records(one_node):
+    node = one_node.nodes[0]
+    one_node.storage = {"quota_bytes": 100 * MIB, "memtable_bytes": MIB}
+    node.write_config()
+    one_node.start()
+    web = Web(node)
+    status, body, _ = web.send("PUT", "blobs/a", DATA[:MIB] * 110)
+    assert status == 429 and b"space exceeded" in body
+    web.put("letter", b"x")
+    assert metric(node, "db_in_use_bytes") < metric(node, "db_limit_bytes")
+    wait_for(lambda: web.compact() or metric(node, "db_in_use_bytes") < 10 * MIB, "the space")
+    web.put("a", DATA)
+
+
+def test_an_import_rejects_history_and_altered_blobs(web):
+    cluster, command = web.node.cluster, Command(web.node.cluster)
+    for dose in ("90 mg", "10 mg"):
+        web.put("p/letter", dose.encode())
+        cluster.strongroom("put", "p/dose", dose)
+    for words in (("export", "--subject", "p/"), ("history", "p/dose", "--json")):
+        assert "history" in command.fails(1, "import", "-", stdin=cluster.strongroom(*words).stdout.encode())
+    altered = cluster.strongroom("export", "p/letter").stdout.replace("10 mg", "90 mg")
+    assert "digest" in command.fails(1, "import", "-", stdin=altered.encode())
+    assert web.get("p/letter") == records(web.node)[b"p/dose"] == b"10 mg"
 
 
 def test_a_blob_is_one_record_that_cannot_be_forged(web):
