@@ -31,6 +31,10 @@ static inline Strongroom__V1__FindResponse *index_find(struct sr_view *view,
 {
     SR_AUTO(sr_buf_close) struct sr_buf pages = {0};
     SR_AUTO_PTR(sr_message_free) Strongroom__V1__FindResponse *page = NULL;
+    if (request.match_case != STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE) {
+        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
+        request.all = true;
+    }
     do {
         SR_AUTO(sr_find_close) struct sr_find find = {0};
         struct sr_find_options options = {.request = &request, .permits = index_permits_all};

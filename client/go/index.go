@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ErrDuplicate means that a write violates a unique index, and had no effect.
+// ErrDuplicate means that a write violates a unique index, and had no effect. Test for it with [errors.Is].
 var ErrDuplicate = errors.New("strongroom: another record has this value in a unique index")
 
 // Query selects records through an index, which `strongroom index create` defines.
@@ -60,6 +60,8 @@ func (c *Client) FindPage(ctx context.Context, query Query) ([]*mvccpb.KeyValue,
 		number(7, uint64(query.PageSize)).number(8, protowire.EncodeBool(query.KeysOnly)).text(9, query.PageToken)
 	if query.Range == nil || query.Value != "" {
 		request = request.text(2, query.Value)
+	} else {
+		request = request.number(15, 1)
 	}
 	if query.Range != nil {
 		request = request.text(3, query.Range.Start).text(4, query.Range.End)

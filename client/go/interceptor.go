@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
 	"strings"
@@ -187,7 +188,8 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 	case code == codes.AlreadyExists && mentions(err, []string{"took effect"}):
 		return ErrResponseLost
 	case mentions(err, []string{ErrDuplicate.Error()}):
-		return ErrDuplicate
+		_, detail, _ := strings.Cut(status.Convert(err).Message(), ErrDuplicate.Error())
+		return fmt.Errorf("%w%s", ErrDuplicate, detail)
 	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange || wasCanceled(err):
 		return err // only the state machine returns these, after it has checked the ID
 	default:

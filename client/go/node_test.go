@@ -102,7 +102,7 @@ func TestIndexes(t *testing.T) {
 		must(client.Put(ctx, fmt.Sprintf("person/i%d/%d", i%2, i), fmt.Sprintf(`{"n":%d}`, 10+i)))
 	}
 	_, err := client.Put(ctx, "person/i2/0", `{"n":13}`)
-	equal(t, err, ErrDuplicate)
+	equal(t, errors.Is(err, ErrDuplicate), true)
 	equal(t, fmt.Sprint(found(ctx, client, Query{Value: "13"}), found(ctx, client, Query{})), "[person/i1/3] []")
 	query := Query{Range: &Range{"13", "19"}, Prefix: "person/i1/", Descending: true, PageSize: 2}
 	equal(t, fmt.Sprint(found(ctx, client, query)), "[person/i1/7 person/i1/5 person/i1/3]")

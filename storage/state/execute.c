@@ -55,7 +55,7 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
     SR_AUTO(sr_index_plan_close) struct sr_index_plan indexes = {.change = change};
     struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
     sr_index_plan_put(&indexes, request, sr_plain_sizes_next(&sizes, request));
-    SR_TRY(sr_index_plan_check(&indexes, ret_error, err));
+    SR_TRY(sr_index_plan_check(&indexes, ret_error, &reply->buf, err));
     if (*ret_error != SR_API_NONE) {
         return SR_OK;
     }
@@ -320,7 +320,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         outcome->body = reply.buf;
         reply.buf = (struct sr_buf){0};
     }
-    sr_buf_close(&reply.buf);
+    SR_AUTO(sr_buf_close) struct sr_buf detail = SR_TAKE(reply.buf);
     /* After these errors the request is retried, possibly with the same ID, so this outcome
      * is not stored. */
     SR_TRY(status);
@@ -328,6 +328,9 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         outcome->error != SR_API_ENTRY_FULL) {
         SR_TRY(sr_subject_result_store(store, &name, command->request_digest, outcome,
                                        reply.too_large, &subjects, err));
+    }
+    if (outcome->error == SR_API_INDEX_DUPLICATE || outcome->error == SR_API_INDEX_VALUE) {
+        outcome->body = SR_TAKE(detail); /* the end of the error's text, which is not stored */
     }
     if (reply.too_large) {
         outcome->error =

@@ -27,6 +27,9 @@ static void send_query(struct call *call, const struct strongroom_query *query, 
     if (query->value != NULL) {
         request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
         request.value = sr_unconst(query->value);
+    } else {
+        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
+        request.all = true;
     }
     request.start = sr_unconst(query->start);
     request.end = sr_unconst(query->end);

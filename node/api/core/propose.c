@@ -127,6 +127,12 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
     struct sr_call *call = api_pending_drop(api, pending);
     if (retries) {
         api_dispatch(api, call, tries);
+    } else if (result->error == SR_API_INDEX_DUPLICATE || result->error == SR_API_INDEX_VALUE) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
+        sr_buf_append_text(&text, sr_api_error_text(result->error));
+        sr_buf_append(&text, result->body.data, result->body.size);
+        sr_buf_append_u8(&text, 0);
+        sr_call_fail(call, sr_api_error_code(result->error), (const char *)text.data);
     } else if (result->error != SR_API_NONE) {
         sr_call_fail_api(call, result->error);
     } else if (result->body.size > API_COPIED_BYTES_MAX &&

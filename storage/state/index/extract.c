@@ -8,10 +8,12 @@
 #include <stdlib.h>
 
 #include "base/json/reader.h"
+#include "base/secret.h"
 #include "proto/subject.h"
 
-#define DIGITS     "0123456789"
-#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_." DIGITS
+#define INTEGER_CHARS 21
+#define DIGITS        "0123456789"
+#define NAME_CHARS    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_." DIGITS
 
 _Static_assert(SR_INDEX_ORDERED_BYTES + 3 * SR_ENTRY_HASH_BYTES + 4 < UINT8_MAX, "a name's size");
 
@@ -147,6 +149,45 @@ bool sr_index_append_value(struct sr_buf *out, enum sr_index_type type, const ch
         append_number(out, number);
     }
     return number != NULL;
+}
+
+/* False: the encoded @value is neither a 64-bit integer nor a short string. @out must be zeroed. */
+static bool decode_text(struct sr_bytes value, char out[INTEGER_CHARS])
+{
+    if (value.data[0] == SR_INDEX_STRING) {
+        for (size_t i = 1; i + 1 < value.size && i < INTEGER_CHARS; i++) {
+            out[i - 1] = (char)(value.data[i] - 1);
+        }
+        return strlen(out) + 2 == value.size;
+    }
+    const uint64_t sign = UINT64_C(1) << 63;
+    struct sr_reader number = sr_reader_of(value.data + 1, value.size - 1);
+    uint64_t bits = sr_read_u64(&number);
+    double nearest = 0;
+    bits = (bits & sign) != 0 ? bits & ~sign : ~bits;
+    memcpy(&nearest, &bits, sizeof(bits));
+    if (nearest < -0x1p63 || nearest > 0x1p63) {
+        return false;
+    }
+    uint64_t whole = nearest >= 0x1p63 ? sign : (uint64_t)(int64_t)nearest;
+    int64_t integer = (int64_t)(whole + sr_read_u16(&number) - 0x8000);
+    (void)snprintf(out, INTEGER_CHARS, "%lld", (long long)integer);
+    return (double)integer == nearest;
+}
+
+bool sr_index_append_equivalent(struct sr_buf *out, struct sr_bytes value)
+{
+    char text[INTEGER_CHARS] = {0};
+    char decimal[INTEGER_CHARS] = {0};
+    SR_AUTO_WIPE(text);
+    SR_AUTO_WIPE(decimal);
+    if (!decode_text(value, text)) {
+        return false;
+    }
+    (void)snprintf(decimal, sizeof(decimal), "%lld", strtoll(text, NULL, 10));
+    return strcmp(text, decimal) == 0 &&
+           sr_index_append_value(
+               out, value.data[0] == SR_INDEX_STRING ? SR_INDEX_NUMBER : SR_INDEX_STRING, text);
 }
 
 /* ---- Records ---- */

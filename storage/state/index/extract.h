@@ -26,6 +26,9 @@ void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus 
 /* Appends @text as a value of @type. Encoded values sort as bytes, and none is a prefix of another.
  * False: @text is no such value. */
 bool sr_index_append_value(struct sr_buf *out, enum sr_index_type type, const char *text);
+/* If the encoded @value is a 64-bit integer, appends the string of its digits, and vice versa.
+ * Otherwise returns false. */
+bool sr_index_append_equivalent(struct sr_buf *out, struct sr_bytes value);
 
 /* Appends the record's names in the @count @indexes, which match @key, to the empty @list. Returns
  * 0, or the ID of an index that cannot take @value: it exceeds a limit, or is ambiguous. */

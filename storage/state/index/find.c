@@ -38,7 +38,11 @@ enum sr_api_error sr_find_prepare(const struct sr_view *view,
                                   const Strongroom__V1__IndexStatus **ret)
 {
     size_t bound_max = has_value(request) ? 0 : SR_INDEX_ORDERED_BYTES;
-    if (strlen(request->start) > bound_max || strlen(request->end) > bound_max ||
+    bool selects =
+        has_value(request) ||
+        (request->match_case == STRONGROOM__V1__FIND_REQUEST__MATCH_ALL && request->all) ||
+        *request->start != 0 || *request->end != 0;
+    if (!selects || strlen(request->start) > bound_max || strlen(request->end) > bound_max ||
         request->limit < 0 || request->prefix.len > SR_KEY_BYTES_MAX) {
         return SR_API_FIND_INVALID;
     }

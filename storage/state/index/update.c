@@ -12,12 +12,19 @@
 #include "storage/state/index/extract.h"
 
 #define PARSED_BYTES_PER_UNIT 64
+#define SHOWN_KEY_BYTES       128
 #define RANGES_PER_UNIT       64
 
 struct record {
     struct sr_bytes key; /* first, for compare_bytes */
     struct sr_buf list;
+    struct sr_buf claims; /* a list of the names that no other record may have */
     bool is_put;
+};
+
+struct claim {
+    struct sr_bytes name;
+    struct sr_bytes key;
 };
 
 struct coverage {
@@ -54,6 +61,26 @@ static bool find_coverage(const Strongroom__V1__PolicyState *state, struct sr_by
     return matches;
 }
 
+static void add_claim(struct record *record, struct sr_bytes name)
+{
+    sr_buf_reserve_wiping(&record->claims, 1 + name.size);
+    sr_buf_append_u8(&record->claims, (uint8_t)name.size);
+    sr_buf_append(&record->claims, name.data, name.size);
+}
+
+/* One lookup finds both 1 and "1", so a record with either claims both. */
+static void claim_value(struct record *record, struct sr_bytes name, struct sr_work *work)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf equivalent = {0};
+    add_claim(record, name);
+    sr_buf_reserve(&equivalent, UINT8_MAX);
+    sr_buf_append(&equivalent, name.data, 2); /* the index and the kind */
+    if (sr_index_append_equivalent(&equivalent, (struct sr_bytes){name.data + 2, name.size - 2})) {
+        add_claim(record, sr_buf_bytes(&equivalent));
+        sr_work_spend(work, 1);
+    }
+}
+
 /* Decodes @value, which is as stored, and returns the result of sr_index_extract. A value that
  * cannot be decoded is skipped, on all members alike. */
 static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
@@ -76,18 +103,11 @@ static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
         if (name.data[1] > SR_ENTRY_SKIPPED) {
             sr_work_spend(work, 2 + (2 * name.size + record->key.size) / SR_COST_UNIT_BYTES);
         }
-    }
-    return failed;
-}
-
-static bool next_unique(struct sr_reader *list, struct sr_bytes *ret_name)
-{
-    while (sr_entry_list_next(list, ret_name)) {
-        if (ret_name->data[1] == SR_ENTRY_UNIQUE) {
-            return true;
+        if (name.data[1] == SR_ENTRY_UNIQUE) {
+            claim_value(record, name, work);
         }
     }
-    return false;
+    return failed;
 }
 
 /* Sets owner->key to the record that has the entry @name, or makes it empty. */
@@ -104,6 +124,7 @@ static int find_owner(struct sr_view *writer, struct sr_bytes name, struct sr_en
 static void record_close(struct record *record)
 {
     sr_buf_wipe(&record->list);
+    sr_buf_wipe(&record->claims);
 }
 
 int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *state,
@@ -123,8 +144,8 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
         SR_TRY(sr_view_value(writer, key, version, &value, err));
         ret->id = extract(writer, &coverage, version, &value, &record, work);
     }
-    struct sr_reader list = sr_reader_of(record.list.data, record.list.size);
-    for (struct sr_bytes name; ret->id == 0 && next_unique(&list, &name);) {
+    struct sr_reader list = sr_reader_of(record.claims.data, record.claims.size);
+    for (struct sr_bytes name; ret->id == 0 && sr_entry_list_next(&list, &name);) {
         SR_TRY(find_owner(writer, name, &owner, err));
         if (owner.key.size > 0 && !sr_bytes_equal(sr_buf_bytes(&owner.key), key)) {
             ret->id = name.data[0];
@@ -174,10 +195,11 @@ void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutReques
     struct sr_work *work = &change->cost->work;
     if (sr_version_plain_size(&version) / PARSED_BYTES_PER_UNIT >= work->left) {
         work->left = 0; /* without parsing it first */
-    } else if (coverage.count > 0 && !plan->is_rejected) {
+    } else if (coverage.count > 0 && plan->rejected_by == 0) {
         SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
         sr_buf_append(&value, put->value.data, put->value.len);
-        plan->is_rejected = extract(change->view, &coverage, &version, &value, &record, work) != 0;
+        plan->rejected_by = extract(change->view, &coverage, &version, &value, &record, work);
+        plan->rejected_key = record.key;
     }
     sr_buf_append(&plan->records, &record, sizeof(record));
 }
@@ -220,42 +242,73 @@ static bool releases(const struct sr_index_plan *plan, struct sr_bytes key)
     return false;
 }
 
-static int find_duplicate(struct sr_index_plan *plan, bool *ret, struct sr_err *err)
+static int compare_claims(const void *first, const void *second)
+{
+    const struct claim *a = first;
+    const struct claim *b = second;
+    int order = sr_bytes_compare(a->name, b->name);
+    return order != 0 ? order : sr_bytes_compare(a->key, b->key);
+}
+
+static int find_duplicate(struct sr_index_plan *plan, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf claimed = {0};
     SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
     struct record *records = records_of(plan);
     for (size_t i = 0; i < record_count(plan); i++) {
-        struct sr_reader list = sr_reader_of(records[i].list.data, records[i].list.size);
-        for (struct sr_bytes name; next_unique(&list, &name);) {
-            sr_buf_append(&claimed, &name, sizeof(name));
+        struct sr_reader list = sr_reader_of(records[i].claims.data, records[i].claims.size);
+        for (struct claim one = {.key = records[i].key}; sr_entry_list_next(&list, &one.name);) {
+            sr_buf_append(&claimed, &one, sizeof(one));
         }
     }
-    struct sr_bytes *names = (void *)claimed.data;
-    size_t count = claimed.size / sizeof(*names);
+    struct claim *claims = (void *)claimed.data;
+    size_t count = claimed.size / sizeof(*claims);
     if (count == 0) {
         return SR_OK;
     }
-    qsort(names, count, sizeof(*names), compare_bytes);
+    qsort(claims, count, sizeof(*claims), compare_claims);
     qsort(records, record_count(plan), sizeof(*records), compare_bytes);
-    for (size_t i = 0; i < count && !*ret && plan->change->cost->work.left > 0; i++) {
-        SR_TRY(find_owner(plan->change->view, names[i], &owner, err));
-        *ret = (i > 0 && sr_bytes_equal(names[i - 1], names[i])) ||
-               (owner.key.size > 0 && !releases(plan, sr_buf_bytes(&owner.key)));
+    for (size_t i = 0; i < count && plan->change->cost->work.left > 0; i++) {
+        SR_TRY(find_owner(plan->change->view, claims[i].name, &owner, err));
+        if ((i > 0 && sr_bytes_equal(claims[i - 1].name, claims[i].name) &&
+             !sr_bytes_equal(claims[i - 1].key, claims[i].key)) ||
+            (owner.key.size > 0 && !releases(plan, sr_buf_bytes(&owner.key)))) {
+            plan->rejected_by = claims[i].name.data[0];
+            plan->rejected_key = claims[i].key;
+            break;
+        }
     }
     return SR_OK;
 }
 
-int sr_index_plan_check(struct sr_index_plan *plan, enum sr_api_error *ret_error,
-                        struct sr_err *err)
+/* The key is one that the command puts. The caller may have no permission for the other record. */
+static void describe_rejection(const struct sr_index_plan *plan, struct sr_buf *out)
 {
-    bool has_duplicate = false;
-    if (record_count(plan) > 0 && !plan->is_rejected) {
-        SR_TRY(find_duplicate(plan, &has_duplicate, err));
+    const Strongroom__V1__PolicyState *state = state_of(plan->change);
+    const struct sr_bytes key = plan->rejected_key;
+    sr_buf_append_text(out, ": index ");
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        if (state->indexes[i]->id == plan->rejected_by) {
+            sr_buf_append_text(out, state->indexes[i]->name);
+        }
     }
-    *ret_error = plan->is_rejected ? SR_API_INDEX_VALUE
-                 : has_duplicate   ? SR_API_INDEX_DUPLICATE
-                                   : sr_cost_error(plan->change->cost);
+    sr_buf_append_text(out, " rejects ");
+    for (size_t i = 0; i < key.size && i < SHOWN_KEY_BYTES; i++) {
+        sr_buf_append_u8(out, key.data[i] > ' ' && key.data[i] <= '~' ? key.data[i] : '?');
+    }
+}
+
+int sr_index_plan_check(struct sr_index_plan *plan, enum sr_api_error *ret_error,
+                        struct sr_buf *detail, struct sr_err *err)
+{
+    enum sr_api_error error = plan->rejected_by != 0 ? SR_API_INDEX_VALUE : SR_API_INDEX_DUPLICATE;
+    if (record_count(plan) > 0 && plan->rejected_by == 0) {
+        SR_TRY(find_duplicate(plan, err));
+    }
+    if (plan->rejected_by != 0) {
+        describe_rejection(plan, detail);
+    }
+    *ret_error = plan->rejected_by != 0 ? error : sr_cost_error(plan->change->cost);
     return SR_OK;
 }
 

@@ -19,16 +19,18 @@ struct sr_index_plan {
     struct sr_change *change;
     struct sr_buf records; /* that are put, or deleted by name */
     struct sr_buf ranges;  /* struct sr_interval of each range that is deleted */
-    bool is_rejected;      /* an index cannot take a value */
+    unsigned rejected_by;  /* the ID of an index that cannot take a value, or 0 */
+    struct sr_bytes rejected_key;
 };
 
 /* Extracts the entries of @put, and charges for them. @plain_size is as in struct sr_version. */
 void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutRequest *put,
                        uint32_t plain_size);
 void sr_index_plan_delete(struct sr_index_plan *plan, const struct sr_interval *keys);
-/* Sets @ret_error to INDEX_VALUE, INDEX_DUPLICATE, or the result of sr_cost_error. */
+/* Sets @ret_error to INDEX_VALUE, INDEX_DUPLICATE, or the result of sr_cost_error. For the first
+ * two, appends the end of the error's text to @detail. */
 int sr_index_plan_check(struct sr_index_plan *plan, enum sr_api_error *ret_error,
-                        struct sr_err *err);
+                        struct sr_buf *detail, struct sr_err *err);
 /* Stores the entries of the puts. */
 int sr_index_plan_commit(struct sr_index_plan *plan, struct sr_err *err);
 void sr_index_plan_close(struct sr_index_plan *plan);

@@ -266,7 +266,7 @@ int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *req
         struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
         run.path.offset = 0;
         SR_TRY(charge_all(&run, request, &sizes, err));
-        SR_TRY(sr_index_plan_check(&run.indexes, &error, err));
+        SR_TRY(sr_index_plan_check(&run.indexes, &error, &reply->buf, err));
     }
     if (error == SR_API_NONE) {
         run.path.offset = 0;

@@ -42,11 +42,22 @@ def create(node):
 
 
 def find(node, **options):
-    return [kv.key for kv in send(node, m.FindRequest(index="nhs", **options)).kvs]
+    return [kv.key for kv in send(node, m.FindRequest(index="nhs", **options, **({} if "value" in options else {"all": True}))).kvs]
 
 
 def is_taken(node, number):
     return "unique index" in rejection(node, m.PutRequest(key=key(99999), value=patient(number)))
+
+
+def test_a_missing_value_finds_no_one_and_a_rejection_names_its_cause(one_node):
+    one_node.start()
+    node = one_node.nodes[0]
+    create(node)
+    load(node, range(3))
+    assert "takes a value" in rejection(node, m.FindRequest(index="nhs"))  # null or undefined in JavaScript
+    for value in (patient(1), patient("1"), patient("7"), b'{"a": 1, "a": 2}'):
+        puts = [m.RequestOp(request_put=m.PutRequest(key=key(i), value=value if i == 8 else patient(i))) for i in range(5, 10)]
+        assert rejection(node, m.TxnRequest(success=puts)).endswith(": index nhs rejects person/8/Patient")
 
 
 def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa: F811
@@ -79,7 +90,7 @@ def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa
 
     send(node, m.IndexDropRequest(name="nhs"))
     wait_for(lambda: not send(node, m.IndexListRequest()).indexes, "the drop")
-    assert "no index" in rejection(node, m.FindRequest(index="nhs"))
+    assert "no index" in rejection(node, m.FindRequest(index="nhs", all=True))
 
 
 def test_lookups_are_current_and_audited_while_a_value_moves(deployment):  # noqa: F811
@@ -124,8 +135,8 @@ def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
         one_node.strongroom(*line.split(), client="root")
     one_node.caller = "root"
     with node.channel(client="app") as channel:
-        first = call(channel, m.FindRequest(index="nhs", limit=1))
-        last = call(channel, m.FindRequest(index="nhs", limit=1, page_token=first.next_page_token))
+        first = call(channel, m.FindRequest(index="nhs", all=True, limit=1))
+        last = call(channel, m.FindRequest(index="nhs", all=True, limit=1, page_token=first.next_page_token))
         assert [kv.key for kv in [*first.kvs, *last.kvs]] == [key(5), key(1150)] and not last.next_page_token
         assert call(channel, m.FindRequest(index="nhs", value="6")) == call(channel, m.FindRequest(index="nhs", value="-1"))
         assert call(channel, m.FindRequest(index="nhs", value="5")).kvs[0].value == patient(5)

@@ -404,7 +404,8 @@ static inline void apply_fails(struct fixture *fixture, const Strongroom__Comman
         print_error("%s\n", sr_api_error_text(outcome->error));
     }
     assert_int_equal(outcome->error, error);
-    assert_int_equal(outcome->body.size, 0);
+    assert_int_equal(outcome->body.size > 0,
+                     error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE);
     assert_int_equal(outcome->revision, revision);
     sr_store_state_hash(fixture->store, after, &revision_after, &index);
     assert_int_equal(revision_after, revision);

@@ -128,8 +128,8 @@ static void values_are_ordered_and_compared_by_meaning(void **state)
                             "9223372036854775807",
                             "1e19",
                             "\"\"",
-                            "\"10\"",
-                            "\"9\"",
+                            "\"10.0\"",
+                            "\"9.0\"",
                             "\"a\"",
                             "\"a\\u0000\"",
                             text("\"b%0127d\"", 0),
@@ -145,18 +145,39 @@ static void values_are_ordered_and_compared_by_meaning(void **state)
     assert_string_equal(found(*state, "", ""), "abcdefghijklmnopqrs");
     assert_string_equal(found(*state, "-0.5", "10"), "def");
     assert_string_equal(found(*state, "a", text("b%0127d", 0)), "op");
-    assert_string_equal(found(*state, "9", NULL), "fn");
+    assert_string_equal(found(*state, "9.0", NULL), "fn");
     assert_string_equal(found(*state, "", NULL), "l");
     assert_string_equal(found(*state, "9007199254740993", NULL), "i");
     assert_string_equal(found(*state, text("b%0127d", 0), NULL), "q");
     assert_string_equal(found(*state, text("b%0400d", 1), NULL), "r");
-    const char *same[] = {"-0.0", "1e1", "\"\xc3\xa9\"", text("\"b%0400d\"", 1),
+    const char *same[] = {"-0.0",
+                          "1e1",
+                          "\"0\"",
+                          "\"-9223372036854775808\"",
+                          "\"9223372036854775807\"",
+                          "\"\xc3\xa9\"",
+                          text("\"b%0400d\"", 1),
                           "9,\"other\":18446744073709551615"};
     for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
         assert_int_equal(set(*state, "z", same[i]), SR_API_INDEX_DUPLICATE);
     }
     apply_fails(*state, put_text("z", "\xef\xbb\xbf {\"\\u006e\": 9}\n"), SR_API_INDEX_DUPLICATE);
     assert_int_equal(set(*state, "z", text("\"b%0400d\"", 2)), SR_API_NONE);
+}
+
+static void an_integer_and_its_digits_are_duplicates(void **state)
+{
+    static const char *const integers[] = {"0", "-1", "9007199254740993", "-9223372036854775807",
+                                           "9223372036854775807"};
+    applied(*state, create("x", "*", "n[*]", true));
+    for (size_t i = 0; i < sizeof(integers) / sizeof(integers[0]); i++) {
+        assert_int_equal(set(*state, "a", text("[%s,\"%s\"]", integers[i], integers[i])),
+                         SR_API_NONE);
+        assert_int_equal(set(*state, "a", text("[\"%s\"]", integers[i])), SR_API_NONE);
+        assert_int_equal(set(*state, "b", text("[%s]", integers[i])), SR_API_INDEX_DUPLICATE);
+    }
+    assert_int_equal(set(*state, "a", "[7,\"8\"]"), SR_API_NONE);
+    assert_int_equal(set(*state, "b", "[\"07\",\"7\\u0000\",\" 7\",8.5]"), SR_API_NONE);
 }
 
 static Strongroom__Command *put_repeated(const char *head, const char *item, size_t count,
@@ -297,6 +318,8 @@ static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
         struct sr_find_options options = {.request = &request, .permits = index_permits_all};
         request.index = sr_unconst("x");
         request.prefix = data_of(prefixes[i]);
+        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
+        request.all = true;
         assert_int_equal(sr_find_prepare(view, &request, &options.index), SR_API_NONE);
         if (i == 0) { /* it ends before the slash */
             assert_int_equal(sr_find_step(&find, &options, view, NULL), SR_AGAIN);
@@ -401,6 +424,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(values_are_ordered_and_compared_by_meaning),
+        TEST(an_integer_and_its_digits_are_duplicates),
         TEST(a_value_beyond_a_limit_is_rejected),
         TEST(definitions_are_validated),
         TEST(uniqueness_holds_at_the_end_of_a_transaction),
