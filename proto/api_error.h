@@ -266,7 +266,7 @@ enum sr_grpc_code {
       "strongroom: the index is being built or dropped, or has failed")                            \
     X(TOO_MANY_INDEXES, FAILED_PRECONDITION, "strongroom: a cluster has at most 64 indexes")       \
     X(FIND_INVALID, INVALID_ARGUMENT,                                                              \
-      "strongroom: a lookup takes a value, bounds of at most 128 bytes, or \"all\", and no "       \
+      "strongroom: a lookup takes a value, bounds of at most 128 bytes, or `all`, and no "         \
       "negative limit")                                                                            \
     X(SUBJECT_HELD, FAILED_PRECONDITION, "strongroom: the subject is under a legal hold")          \
     X(SUBJECT_NOT_HELD, FAILED_PRECONDITION, "strongroom: the subject is not under a legal hold")  \
