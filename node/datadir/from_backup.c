@@ -60,6 +60,7 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
                    .skips_revisions = true,
                    .newest_users = restore->newest_users,
                    .newest_policy = restore->newest_policy,
+                   .keeps_old_policy = restore->keeps_old_policy,
                    .drops_policy = restore->drops_policy,
                    .origin = create->origin},
         .stopping = restore->fetch->stopping,

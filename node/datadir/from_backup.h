@@ -28,6 +28,7 @@ struct sr_restore {
     struct sr_bytes newest_policy;     /* likewise */
     const struct sr_destination *dest; /* of data_dir */
     bool drops_policy;                 /* as in struct sr_staged_options */
+    bool keeps_old_policy;             /* likewise */
     uint64_t rehearsal_ms;             /* when the rehearsal started; 0: this is none */
     /* For sr_fetch_all.progress and sr_stage.progress. */
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);

@@ -312,9 +312,8 @@ static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision,
 
 SR_DEFINE_AUTO_PTR(sr_view_free, struct sr_view *);
 
-/* Carries out the current event, at @revision, if it is a purge marker. SR_AGAIN: the batch is
- * full. */
-static int purge(struct batch *batch, int64_t revision, struct sr_err *err)
+/* Carries out @event if it is a purge marker. SR_AGAIN: the batch is full. */
+static int purge(struct batch *batch, struct event *event, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     SR_AUTO_PTR(sr_view_free) struct sr_view *view = NULL; /* in addition to those of clients */
@@ -323,6 +322,8 @@ static int purge(struct batch *batch, int64_t revision, struct sr_err *err)
     if (!sr_purge_marker_keys(sr_buf_bytes(&batch->name), &end, &keys)) {
         return SR_OK;
     }
+    struct sr_version marker = {0};
+    SR_TRY(find_version(batch, event, &marker, err));
     SR_TRY(sr_view_new(batch->store, &view, err));
     SR_TRY(sr_view_begin(view, false, err));
     view->shows_hidden = true;
@@ -332,7 +333,7 @@ static int purge(struct batch *batch, int64_t revision, struct sr_err *err)
     struct sr_version version;
     int status;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
-        SR_TRY(purge_key(batch, key, revision, err));
+        SR_TRY(purge_key(batch, key, marker.create_revision, err));
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -362,7 +363,7 @@ static int compact_event(struct batch *batch, struct event *event, struct sr_err
     }
     if (sr_retains_any(batch->policy)) {
         SR_TRY(decrypt_name(batch, event, err));
-        SR_TRY(purge(batch, event->revision, err));
+        SR_TRY(purge(batch, event, err));
         int64_t from = sr_retained_from(batch->policy, sr_buf_bytes(&batch->name));
         target = from < target ? from : target;
     }

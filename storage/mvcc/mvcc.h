@@ -26,7 +26,7 @@ struct sr_version {
     uint32_t sub;        /* position within its revision */
     uint32_t value_size; /* as stored: after compression and its subject's encryption */
     uint32_t plain_size; /* before compression (compression.h); 0: the value is not compressed */
-    bool tombstone;      /* then create_revision and version are 0 */
+    bool tombstone;      /* then version is 0, as is create_revision except in a purge marker */
     bool encrypted;      /* the value is encrypted with its subject's key (subject_value.h) */
     uint64_t time_ms;    /* the commit time of its revision, since 1970 (decision 0089) */
 };

@@ -119,8 +119,8 @@ const struct command hold_commands[] = {
             "Prints each held subject, with the time, requester, and reason of its hold.",
             REMOTE_OPTIONS),
     COMMAND("purge", "KEY", purge, "remove the history of a misfiled record",
-            "After erasure.grace_period, or when a second administrator confirms, removes all "
-            "versions of the record but the one that is current then. This also compacts all "
+            "After erasure.grace_period, or when a second administrator confirms, removes the "
+            "versions of the record before the one that is current now. This also compacts all "
             "history that has no retention or hold. Backups keep the versions until they expire.",
             REASON, REMOTE_OPTIONS),
     {0}};

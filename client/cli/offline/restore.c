@@ -117,7 +117,7 @@ static int fetch_newest_users(struct restore *restore)
 {
     struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
     sr_newest_users_close(&restore->newest_users);
-    if (restore->keeps_old_users || restore->source.key == NULL) {
+    if (restore->source.key == NULL) {
         return SR_OK;
     }
     if (restore->source.subjects_key != NULL &&
@@ -128,6 +128,13 @@ static int fetch_newest_users(struct restore *restore)
                                        &restore->newest_users, &restore->err);
     if (status == SR_KEY) {
         restore_print_error("use --keys-recovery-key FILE to specify a newer recovery key");
+    }
+    if (restore->keeps_old_users) {
+        sr_buf_wipe(&restore->newest_users.users);
+        if (status != SR_OK) {
+            output_warning("place later legal holds again: %s", restore->err.text);
+        }
+        return SR_OK;
     }
     if (status != SR_OK) {
         restore_print_error("--old-users does not need the newest backup, but also restores users "
@@ -315,6 +322,7 @@ static int execute_plan(struct restore *restore)
         .plan = restore->plan,
         .rehearsal_ms = restore->rehearsal_ms,
         .drops_policy = restore->drops_policy,
+        .keeps_old_policy = restore->keeps_old_users,
         .targets = targets_of(restore),
         .fetch = &fetch,
         .keys = &keys,
@@ -471,9 +479,9 @@ const struct command restore_commands[] = {
             OPTION("--salvage", "skip corrupt archives, and restore the rest"),
             OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
                                    "were erased since may reappear, and must be erased again"),
-            OPTION("--old-users", "restore the users, permissions, passwords, policy, and legal "
-                                  "holds as they were at the "
-                                  "restored point, even if they were removed or changed later"),
+            OPTION("--old-users",
+                   "restore the users, permissions, passwords, and policy as they were at the "
+                   "restored point, even if they were removed or changed later"),
             OPTION("--drop-keyless", "skip the records of subjects whose keys are lost"),
             OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
             OPTION("--parallel N",

@@ -295,9 +295,13 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     if (staged->policy.size > 0) {
         *policy = sr_buf_bytes(&staged->policy);
     }
-    *policy = sr_retention_restore(
-        staged->options.newest_policy.size > 0 ? staged->options.newest_policy : *policy, *policy,
-        staged->state.compact_revision, &staged->policy);
+    struct sr_bytes later = staged->options.newest_policy;
+    bool keeps_point = staged->options.keeps_old_policy || later.size == 0;
+    if (later.size == 0 && staged->stopped) {
+        later = sr_buf_bytes(&staged->next_policy);
+    }
+    *policy = sr_retention_restore(later, *policy, keeps_point, staged->state.compact_revision,
+                                   &staged->policy);
     if (staged->options.drops_policy) {
         sr_policy_state_strip(*policy, &staged->policy);
         *policy = sr_buf_bytes(&staged->policy);

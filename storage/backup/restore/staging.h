@@ -42,6 +42,7 @@ struct sr_staged_options {
     struct sr_bytes subject_keys;  /* decrypted (subject_keys.h); borrowed; may be empty */
     struct sr_bytes newest_users;  /* as from sr_newest_users_fetch; borrowed; may be empty */
     struct sr_bytes newest_policy; /* likewise; it replaces that of the restored point */
+    bool keeps_old_policy;         /* newest_policy only adds its patterns and holds */
     bool drops_keyless;            /* as in struct sr_subject_source */
     struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */

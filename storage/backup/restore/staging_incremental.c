@@ -10,7 +10,9 @@
 #include "base/check.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
+#include "storage/state/blob/format.h"
 #include "storage/state/policy/dictionaries.h"
 
 #define LOST_TTL 60
@@ -55,6 +57,25 @@ static void ensure_lease(struct sr_store *store, const struct sr_version *versio
     }
 }
 
+/* A restore that stops within an archive does not know when its compactions happened. But a purge
+ * includes one, and the deletion of a blob's reference follows one. Without it, purged versions
+ * would return, as would blobs without their chunks. */
+static void infer_compaction(struct sr_staged *staged, struct sr_bytes key, int64_t revision)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    struct sr_blob_name name;
+    int64_t last = staged->incremental.compact_revision;
+    int64_t inferred = -1;
+    if (sr_purge_marker_keys(key, &end, &(struct sr_interval){0})) {
+        inferred = end.size == 0 && revision <= last ? revision : -1;
+    } else if (sr_blob_name_parse(key, &name)) {
+        inferred = name.part == SR_BLOB_REFERENCE && last < revision ? last : -1;
+    }
+    if (inferred > staged->state.compact_revision) {
+        staged->state.compact_revision = inferred;
+    }
+}
+
 static int add_version(struct sr_staged *staged, const struct sr_snapshot_version *version,
                        struct sr_bytes packed, struct sr_err *err)
 {
@@ -69,6 +90,9 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     }
     SR_TRY(sr_staged_sum(staged, packed.data, packed.size, err));
     ensure_lease(staged->writer->store, header);
+    if (header->tombstone && sr_key_is_internal(version->key)) {
+        infer_compaction(staged, version->key, header->mod_revision);
+    }
     sr_writer_add(staged->writer->store, version->key, version->value, header);
     sr_statehash_event(staged->hash, version->key, version->value, header);
     (void)sr_timeline_commit(&staged->state.timeline, header->time_ms);

@@ -94,8 +94,7 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
 }
 
 /* Prevents a retention from keeping a version that is erased or has no key. */
-static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_live,
-                      struct sr_err *err)
+static int note_purge(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(event->view);
     int64_t purged;
@@ -103,8 +102,12 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, bool i
         return SR_OK;
     }
     SR_TRY(sr_view_last_purge(event->view, event->key, INT64_MAX, &purged, err));
+    struct sr_version kept = event->version; /* the oldest that the markers leave */
+    if (purged > kept.mod_revision) {
+        SR_TRY(sr_view_get_any(event->view, event->key, purged, &kept, err));
+    }
     /* Without a later marker, the subject has no versions from after its erasure. */
-    if (is_live || purged < event->version.mod_revision) {
+    if (kept.mod_revision == event->version.mod_revision) {
         sr_buf_append_u16(&sweep->to_purge, (uint16_t)event->key.size);
         sr_buf_append(&sweep->to_purge, event->key.data, event->key.size);
     }
@@ -119,7 +122,7 @@ static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_e
         int64_t purged;
         SR_TRY(sr_view_last_purge(change->view, key, INT64_MAX, &purged, err));
         if (purged <= change->base_revision) {
-            sr_change_purge(change, SR_PURGE_KEY, key);
+            sr_change_purge(change, SR_PURGE_KEY, key, INT64_MAX);
         }
     }
     sr_buf_clear(&sweep->to_purge);
@@ -145,8 +148,7 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
         sweep->staged->keyless += result == SR_KEY;
         sweep->staged->erased += result != SR_KEY;
     }
-    return status == SR_OK || status == SR_NOT_FOUND ? note_purge(sweep, event, is_live, err)
-                                                     : status;
+    return status == SR_OK || status == SR_NOT_FOUND ? note_purge(sweep, event, err) : status;
 }
 
 static int visit_versions(struct sweep *sweep, struct sr_events *events, struct sr_work *work,

@@ -16,6 +16,11 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
 static size_t common_size(struct sr_bytes a, struct sr_bytes b)
 {
     size_t size = 0;
@@ -67,6 +72,20 @@ int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_by
     return from;
 }
 
+int64_t sr_retained_by_time(const Strongroom__V1__PolicyState *policy, uint64_t time_ms)
+{
+    int64_t latest = -1;
+    for (size_t i = 0; i < policy->n_retained; i++) {
+        const Strongroom__V1__RetainedKeys *pattern = policy->retained[i];
+        latest = pattern->time_ms <= time_ms ? larger(latest, pattern->revision) : latest;
+    }
+    for (size_t i = 0; i < policy->n_holds; i++) {
+        const Strongroom__V1__LegalHold *hold = policy->holds[i];
+        latest = hold->time_ms <= time_ms ? larger(latest, hold->revision) : latest;
+    }
+    return latest;
+}
+
 int64_t sr_released_from(const Strongroom__V1__PolicyState *before,
                          const Strongroom__V1__PolicyState *after)
 {
@@ -115,7 +134,7 @@ bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_int
     return true;
 }
 
-/* Raises @last to the revision of the last marker for @name up to @revision. */
+/* Raises @last to the bound of each marker for @name up to @revision. */
 static int find_marker(struct sr_view *view, enum sr_purge_kind kind, struct sr_bytes name,
                        int64_t revision, int64_t *last, struct sr_err *err)
 {
@@ -124,9 +143,11 @@ static int find_marker(struct sr_view *view, enum sr_purge_kind kind, struct sr_
     if (name.size == 0 || !sr_purge_marker(kind, name, &key)) {
         return SR_OK;
     }
-    int status = sr_view_get_any(view, sr_buf_bytes(&key), revision, &marker, err);
-    if (status == SR_OK && marker.mod_revision > *last) {
-        *last = marker.mod_revision;
+    int status = SR_OK;
+    while (revision > *last &&
+           (status = sr_view_get_any(view, sr_buf_bytes(&key), revision, &marker, err)) == SR_OK) {
+        *last = larger(*last, marker.create_revision);
+        revision = marker.mod_revision - 1;
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -198,6 +219,29 @@ int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
 {
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
     return sr_check_retained(view, policy, view->state.compact_revision, key, version, err);
+}
+
+int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                       struct sr_work *work, struct sr_version *ret, struct sr_err *err)
+{
+    int64_t low = revision;
+    int64_t high = sr_view_revision(view);
+    *ret = (struct sr_version){0};
+    /* The first three probes decide the common cases. */
+    for (int probes = 0; low <= high; probes++) {
+        int64_t at = probes == 0 ? low : probes < 3 ? high : low + (high - low) / 2;
+        struct sr_version version = {0};
+        int status = sr_view_get_any(view, key, at, &version, err);
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+        sr_work_spend(work, sr_key_weight(key));
+        if (version.mod_revision >= revision) {
+            *ret = version;
+            high = version.mod_revision - 1;
+        } else {
+            low = at + 1;
+        }
+    }
+    return SR_OK;
 }
 
 /* Returns a prefix of all @keys. */

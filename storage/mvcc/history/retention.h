@@ -5,8 +5,7 @@
  *
  *    the store's;
  *    or, if a retained pattern or a legal hold matches, the one from when that began;
- *    or, if it is later, that of the last purge marker that the store's compact revision has
- * reached.
+ *    or, if it is later, the bound of a purge marker that the store's compact revision has reached.
  *
  * It never decreases, and depends only on replicated state. So members agree on what can be read,
  * however far each has removed versions. Any thread. A NULL @policy retains nothing.
@@ -32,12 +31,18 @@ const Strongroom__V1__LegalHold *sr_hold_of(const Strongroom__V1__PolicyState *p
 /* Returns the revision from which @policy retains all keys that start with the key or pattern @key,
  * or SR_NOT_RETAINED. */
 int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_bytes key);
+/* Returns the latest revision from which a pattern or hold that existed at @time_ms retains, or -1.
+ * @policy is not NULL. */
+int64_t sr_retained_by_time(const Strongroom__V1__PolicyState *policy, uint64_t time_ms);
 /* Returns the first revision of the history that @before retains and @after does not, or
  * SR_NOT_RETAINED. */
 int64_t sr_released_from(const Strongroom__V1__PolicyState *before,
                          const Strongroom__V1__PolicyState *after);
 
-/* ---- Purge markers: tombstones of internal keys, which name a record or a subject ---- */
+/* ---- Purge markers ----
+ *
+ * A marker is the tombstone of an internal key that names a record or a subject. Its
+ * create_revision is its bound: the revision to which it compacts them. */
 
 enum sr_purge_kind { SR_PURGE_KEY = 'K', SR_PURGE_SUBJECT = 'P' };
 
@@ -52,7 +57,7 @@ bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_int
 /* Returns a reference to the policy state (proto/shared.h). It may be newer than @view, which then
  * has more versions than it needs. */
 const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view);
-/* Sets @ret to the revision of the last marker for @key or its subject up to @revision, or to -1.
+/* Sets @ret to the highest bound of the markers for @key or its subject up to @revision, or to -1.
  */
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
                        struct sr_err *err);
@@ -66,6 +71,10 @@ int sr_check_retained(struct sr_view *view, const Strongroom__V1__PolicyState *p
 /* The same, with the policy and the compact revision of @view. */
 int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_err *err);
+/* Finds the oldest stored version of @key at or after @revision, by bisection. It is zeroed if
+ * there is none. */
+int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                       struct sr_work *work, struct sr_version *ret, struct sr_err *err);
 /* As sr_view_lacks_revision, but false if all of @keys are retained. A read at a compacted revision
  * must then omit purged versions, by sr_view_check_retained. */
 bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,

@@ -6,34 +6,10 @@
 #include "storage/state/blob/garbage.h"
 
 #include "proto/message.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
 
 #define STEP_WORK 2048
-
-/* Finds the oldest stored version of @key at or after @revision, by bisection. It is zeroed if
- * there is none. */
-static int find_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
-                       struct sr_work *work, struct sr_version *ret, struct sr_err *err)
-{
-    int64_t low = revision;
-    int64_t high = sr_view_revision(view);
-    *ret = (struct sr_version){0};
-    /* The first three probes decide the common cases. */
-    for (int probes = 0; low <= high; probes++) {
-        int64_t at = probes == 0 ? low : probes < 3 ? high : low + (high - low) / 2;
-        struct sr_version version = {0};
-        int status = sr_view_get_any(view, key, at, &version, err);
-        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
-        sr_work_spend(work, sr_key_weight(key));
-        if (version.mod_revision >= revision) {
-            *ret = version;
-            high = version.mod_revision - 1;
-        } else {
-            low = at + 1;
-        }
-    }
-    return SR_OK;
-}
 
 /* A reference also covers the versions that puts with ignore_value made. Those are consecutive, so
  * if any of them is left, it is the oldest. */
@@ -44,7 +20,8 @@ static int needs_reference(struct sr_view *view, const struct sr_blob_name *name
     SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
     struct sr_version version;
     SR_TRY(sr_blob_get_part(view, *name, INT64_MAX, &version, &key, err));
-    SR_TRY(find_oldest(view, sr_buf_bytes(&key), (int64_t)name->number, work, &version, err));
+    SR_TRY(
+        sr_view_get_oldest(view, sr_buf_bytes(&key), (int64_t)name->number, work, &version, err));
     int status = sr_blob_of_version(view, sr_buf_bytes(&key), &version, &blob, err);
     *ret = status == SR_KEY || (status == SR_OK && memcmp(blob.id, name->id, sizeof(blob.id)) == 0);
     return status == SR_KEY || status == SR_INVALID || status == SR_NOT_FOUND ? SR_OK : status;

@@ -71,7 +71,12 @@ static int is_legacy(const struct sr_change *change, struct sr_bytes key, int64_
     SR_TRY(sr_key_compact_revision(change->view, policy, key, &compacted, err));
     int status = sr_view_get_any(change->view, key, revision > compacted ? revision : compacted,
                                  &version, err);
-    *ret = status == SR_OK &&
+    if (status == SR_NOT_FOUND && compacted < change->compact_revision) {
+        /* A purge may have left only a copy, and this member may have removed its marker. */
+        status = sr_view_get_oldest(change->view, key, revision + 1, &(struct sr_work){0}, &version,
+                                    err);
+    }
+    *ret = status == SR_OK && version.mod_revision != 0 &&
            (version.tombstone ? version.mod_revision > compacted : !version.encrypted);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -290,7 +295,7 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     request.range_end = (ProtobufCBinaryData){entry->subject.len, step->end};
     SR_TRY(sr_change_delete_range(&step->change, &request, &unwanted, err));
     entry->records = step->change.events;
-    sr_change_purge(&step->change, SR_PURGE_SUBJECT, step->keys.begin);
+    sr_change_purge(&step->change, SR_PURGE_SUBJECT, step->keys.begin, INT64_MAX);
     entry->revision = sr_change_revision(&step->change);
     return sr_change_end(&step->change, err);
 }
@@ -371,11 +376,15 @@ static int check_unchanged(struct step *step, struct sr_err *err)
     struct sr_bytes key;
     struct sr_version version;
     SR_TRY(charge(step, false, err));
-    int status = sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err);
+    SR_TRY(sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err));
+    sr_scan_include_compacted(scan);
+    int status = SR_OK;
     while (status == SR_OK && step->error == SR_API_NONE) {
         status = sr_scan_next(scan, &key, &version, err);
         if (status == SR_OK && version.mod_revision > step->command->unchanged_since) {
-            step->error = SR_API_SUBJECT_CHANGED;
+            status = sr_view_check_retained(step->change.view, key, &version, err);
+            step->error = status == SR_OK ? SR_API_SUBJECT_CHANGED : SR_API_NONE;
+            status = status == SR_NOT_FOUND ? SR_OK : status;
         }
     }
     return status == SR_NOT_FOUND ? SR_OK : status;

@@ -6,7 +6,9 @@
  */
 #include "storage/state/history/time_search.h"
 
+#include "proto/shared.h"
 #include "storage/mvcc/events.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
 
 /* Reads the first event at or after @revision. SR_NOT_FOUND: there is none. */
@@ -51,6 +53,22 @@ static int start(struct sr_time_search *search, struct sr_view *view, struct sr_
     return state->compact_revision <= 1 ? SR_OK : SR_NOT_FOUND;
 }
 
+/* Compaction may have removed the event at which a retention begins, so that the search ended
+ * before it. This passes no stored event, whatever the clocks were. */
+static int reach_retained(struct sr_time_search *search, struct sr_view *view, struct sr_work *work,
+                          struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    int64_t from = sr_retained_by_time(policy, search->time_ms);
+    struct sr_version next;
+    int status = from > search->revision ? probe(view, search->revision + 1, work, &next, err)
+                                         : SR_NOT_FOUND;
+    if (status == SR_OK && from < next.mod_revision) {
+        search->revision = from;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, size_t work_max,
                         struct sr_err *err)
 {
@@ -80,7 +98,7 @@ int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, siz
             return SR_AGAIN;
         }
     }
-    return SR_OK;
+    return search->includes_retained ? reach_retained(search, view, &work, err) : SR_OK;
 }
 
 uint64_t sr_commit_time_of(struct sr_store *store, int64_t revision)

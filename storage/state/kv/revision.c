@@ -303,12 +303,14 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
     return SR_OK;
 }
 
-void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name)
+void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name,
+                     int64_t bound)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
+    bound = bound <= change->base_revision ? bound : change->base_revision + 1;
     if (sr_purge_marker(kind, name, &key)) {
         add_event(change, sr_buf_bytes(&key), (struct sr_bytes){0},
-                  (struct sr_version){.tombstone = true}, 0);
+                  (struct sr_version){.tombstone = true, .create_revision = bound}, 0);
     }
 }
 

@@ -76,9 +76,10 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
 int sr_change_set_internal(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
                            struct sr_err *err);
 
-/* Ends the retention of the versions of @name so far. In one change, call it once for a name, and
- * after its deletions. */
-void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name);
+/* Ends the retention of the versions of @name before @bound. In one change, call it once for a
+ * name, and after its deletions. @bound is limited to this revision. */
+void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name,
+                     int64_t bound);
 /* Between two changes: compact the history up to @revision, which is not compacted yet. SR_CRYPTO.
  */
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,

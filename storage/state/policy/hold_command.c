@@ -64,7 +64,7 @@ int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command,
     struct sr_change change = *step->change;
     if (*step->error == SR_API_NONE && change.store->apply.revision == change.base_revision) {
         /* This purges nothing. Without a new revision, no incremental backup might follow. */
-        sr_change_purge(&change, SR_PURGE_KEY, sr_bytes_of(""));
+        sr_change_purge(&change, SR_PURGE_KEY, sr_bytes_of(""), INT64_MAX);
     }
     return sr_change_end(&change, err);
 }
@@ -90,10 +90,12 @@ void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__Pendi
 }
 
 /* SR_NOT_FOUND: @key has no version, although this member may not have removed the last yet. */
-static int find_history(struct sr_view *view, struct sr_bytes key, struct sr_err *err)
+static int find_history(struct sr_view *view, struct sr_bytes key, int64_t *ret_revision,
+                        struct sr_err *err)
 {
     struct sr_version newest;
     SR_TRY(sr_view_get_any(view, key, INT64_MAX, &newest, err));
+    *ret_revision = newest.mod_revision;
     return sr_view_check_retained(view, key, &newest, err);
 }
 
@@ -112,7 +114,7 @@ int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__Pendin
             hold != NULL && hold->subject.len == name.size ? SR_API_NONE : SR_API_SUBJECT_NOT_HELD;
         return SR_OK;
     }
-    int status = find_history(step->change->view, name, err);
+    int status = find_history(step->change->view, name, &step->record_revision, err);
     *step->error = hold != NULL             ? SR_API_SUBJECT_HELD
                    : status == SR_NOT_FOUND ? SR_API_KEY_NOT_FOUND
                                             : SR_API_NONE;
@@ -131,7 +133,7 @@ int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingA
         return SR_OK;
     }
     struct sr_change change = *step->change; /* its revision ends before the state is installed */
-    sr_change_purge(&change, SR_PURGE_KEY, sr_hold_action_name(action));
+    sr_change_purge(&change, SR_PURGE_KEY, sr_hold_action_name(action), action->purge_revision);
     SR_TRY(sr_change_end(&change, err));
     /* Otherwise, a Range or a Watch at an earlier revision would still return the versions. */
     return sr_compact(change.store, change.hash, sr_change_revision(&change), err);

@@ -15,6 +15,7 @@ struct sr_hold_step {
     Strongroom__V1__PolicyState *next; /* which the caller installs, unless there is an error */
     enum sr_api_error *error;
     struct sr_retention_edit edit; /* the caller closes it */
+    int64_t record_revision;       /* of the newest version, after a purge is checked */
 };
 
 /* Places the hold that @command has, and cancels the subject's erasure. */

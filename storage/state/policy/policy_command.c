@@ -201,7 +201,7 @@ static int replace_policy(struct step *step)
     step->next.n_settings = step->settings.request.n_settings;
     step->next.version++;
     sr_retention_follow(&step->holds.edit, &step->next, step->current, &step->policy,
-                        step->change->compact_revision);
+                        step->change->compact_revision, step->command->wall_ms);
     step->is_changed = true;
     return sr_policy_apply_effects(step->change, step->command, step->current, &step->policy,
                                    step->err);
@@ -530,6 +530,12 @@ static int request_named(struct step *step, const char *operation,
     }
     const Strongroom__V1__PendingAction *earlier =
         find_named(step, sr_hold_action_name(&wanted), wanted.purge != NULL);
+    wanted.purge_revision = step->holds.record_revision;
+    if (earlier != NULL && earlier->purge_revision != wanted.purge_revision) {
+        sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
+        remove_action(step, earlier);
+        earlier = NULL;
+    }
     if (earlier != NULL) {
         step->pending_id = earlier->id;
     } else if (step->current->erasure.grace_period_ms == 0) {
@@ -537,6 +543,7 @@ static int request_named(struct step *step, const char *operation,
     } else if (add_action(step) != NULL) {
         step->added.release_hold = wanted.release_hold;
         step->added.purge = wanted.purge;
+        step->added.purge_revision = wanted.purge_revision;
     }
     sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
     return SR_OK;

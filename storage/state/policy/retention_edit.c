@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/log.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
@@ -22,8 +23,8 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Gives @state lists of its own, without the hold on @subject, and with space for one hold and
- * @more patterns. */
+/* Gives @state lists of its own, without the hold on @subject, and with space for @more
+ * further items in each. */
 static void copy_lists(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                        struct sr_bytes subject, size_t more)
 {
@@ -31,7 +32,7 @@ static void copy_lists(struct sr_retention_edit *edit, Strongroom__V1__PolicySta
     sr_check(edit->holds == NULL);
     edit->patterns =
         sr_calloc(state->n_retained + more + 1, sizeof(Strongroom__V1__RetainedKeys *));
-    edit->holds = sr_calloc(state->n_holds + 1, sizeof(Strongroom__V1__LegalHold *));
+    edit->holds = sr_calloc(state->n_holds + more + 1, sizeof(Strongroom__V1__LegalHold *));
     for (size_t i = 0; i < state->n_retained; i++) {
         edit->patterns[i] = state->retained[i];
     }
@@ -92,7 +93,7 @@ bool sr_retention_fits(const Strongroom__V1__PolicyState *state, const struct sr
 
 void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                          const struct sr_policy *from, const struct sr_policy *to,
-                         int64_t compact_revision)
+                         int64_t compact_revision, uint64_t wall_ms)
 {
     copy_lists(edit, state, (struct sr_bytes){0}, to->storage.retention_count);
     for (unsigned i = 0; i < from->storage.retention_count; i++) {
@@ -109,6 +110,7 @@ void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyS
             pattern = &edit->added[i];
             strongroom__v1__retained_keys__init(pattern);
             pattern->keys = keys;
+            pattern->time_ms = wall_ms;
             pattern->revision =
                 smaller(compact_revision, sr_retained_from(state, sr_bytes_of(keys)));
             state->retained[state->n_retained++] = pattern;
@@ -118,22 +120,31 @@ void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyS
     drop_unneeded(state);
 }
 
+/* False: it would exceed SR_HOLDS_BYTES_MAX. */
+static bool insert_hold(Strongroom__V1__PolicyState *state, Strongroom__V1__LegalHold *hold)
+{
+    size_t bytes = 4 + strongroom__v1__legal_hold__get_packed_size(hold);
+    for (size_t i = 0; i < state->n_holds; i++) {
+        bytes += 4 + strongroom__v1__legal_hold__get_packed_size(state->holds[i]);
+    }
+    if (bytes > SR_HOLDS_BYTES_MAX) {
+        return false;
+    }
+    size_t at = sr_holds_up_to(state, sr_bytes_from(hold->subject));
+    for (size_t i = state->n_holds++; i > at; i--) {
+        state->holds[i] = state->holds[i - 1];
+    }
+    state->holds[at] = hold;
+    return true;
+}
+
 bool sr_retention_hold(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                        int64_t compact_revision)
 {
     struct sr_bytes subject = sr_bytes_from(edit->hold.subject);
     edit->hold.revision = smaller(compact_revision, sr_retained_from(state, subject));
-    copy_lists(edit, state, subject, 0);
-    size_t at = sr_holds_up_to(state, subject);
-    for (size_t i = state->n_holds++; i > at; i--) {
-        state->holds[i] = state->holds[i - 1];
-    }
-    state->holds[at] = &edit->hold;
-    size_t bytes = 0;
-    for (size_t i = 0; i < state->n_holds; i++) {
-        bytes += 4 + strongroom__v1__legal_hold__get_packed_size(state->holds[i]);
-    }
-    return bytes <= SR_HOLDS_BYTES_MAX;
+    copy_lists(edit, state, subject, 1);
+    return insert_hold(state, &edit->hold);
 }
 
 void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
@@ -143,32 +154,83 @@ void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__Policy
     drop_unneeded(state);
 }
 
-struct sr_bytes sr_retention_restore(struct sr_bytes newest, struct sr_bytes point,
-                                     int64_t compact_revision, struct sr_buf *out)
+/* ---- Restoring ---- */
+
+/* Extends the patterns and holds of @later to all history that the restored point has. */
+static void cover_point(Strongroom__V1__PolicyState *later,
+                        const Strongroom__V1__PolicyState *point, int64_t compact_revision)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *later =
+    for (size_t i = 0; i < later->n_retained; i++) {
+        Strongroom__V1__RetainedKeys *pattern = later->retained[i];
+        pattern->revision = smaller(smaller(pattern->revision, compact_revision),
+                                    sr_retained_from(point, sr_bytes_of(pattern->keys)));
+    }
+    for (size_t i = 0; i < later->n_holds; i++) {
+        Strongroom__V1__LegalHold *hold = later->holds[i];
+        hold->revision = smaller(smaller(hold->revision, compact_revision),
+                                 sr_retained_from(point, sr_bytes_from(hold->subject)));
+    }
+}
+
+static void add_later_holds(Strongroom__V1__PolicyState *state,
+                            const Strongroom__V1__PolicyState *later)
+{
+    size_t omitted = 0;
+    for (size_t i = 0; i < later->n_holds; i++) {
+        if (sr_hold_of(state, sr_bytes_from(later->holds[i]->subject)) == NULL) {
+            omitted += !insert_hold(state, later->holds[i]);
+        }
+    }
+    if (omitted > 0) {
+        sr_log(SR_LOG_WARN, "restore",
+               "some later legal holds do not fit; the audit log lists them", "omitted=%zu",
+               omitted);
+    }
+}
+
+/* An action that @later lacks may have been canceled. */
+static void drop_ended_actions(Strongroom__V1__PolicyState *state,
+                               const Strongroom__V1__PolicyState *later,
+                               Strongroom__V1__PendingAction **list)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < later->n_pending && kept < SR_PENDING_ACTIONS_MAX; i++) {
+        list[kept] = later->pending[i];
+        kept += later->pending[i]->id <= state->last_id;
+    }
+    state->pending = list;
+    state->n_pending = kept;
+}
+
+struct sr_bytes sr_retention_restore(struct sr_bytes newest, struct sr_bytes point,
+                                     bool keeps_point, int64_t compact_revision, struct sr_buf *out)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *unpacked =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor, newest);
     SR_SHARED const Strongroom__V1__PolicyState *earlier =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor, point);
-    if (later == NULL || earlier == NULL || (!sr_retains_any(later) && !sr_retains_any(earlier))) {
-        return newest;
+    if (newest.size == 0 || (keeps_point && point.size == 0)) {
+        return point;
     }
-    SR_SHARED Strongroom__V1__PolicyState *copy = sr_shared_copy(&later->base);
+    if (unpacked == NULL || earlier == NULL) {
+        return keeps_point ? point : newest;
+    }
+    SR_SHARED Strongroom__V1__PolicyState *later = sr_shared_copy(&unpacked->base);
+    cover_point(later, earlier, compact_revision);
+
     SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
-    Strongroom__V1__PolicyState state = *copy;
-    copy_lists(&edit, &state, (struct sr_bytes){0}, earlier->n_retained);
-    for (size_t i = 0; i < state.n_retained; i++) {
-        state.retained[i]->revision = smaller(
-            compact_revision, sr_retained_from(earlier, sr_bytes_of(state.retained[i]->keys)));
-    }
-    for (size_t i = 0; i < state.n_holds; i++) {
-        state.holds[i]->revision = smaller(
-            compact_revision, sr_retained_from(earlier, sr_bytes_from(state.holds[i]->subject)));
-    }
-    for (size_t i = 0; i < earlier->n_retained; i++) {
-        if (find_pattern(&state, earlier->retained[i]->keys) == NULL) {
-            state.retained[state.n_retained++] = earlier->retained[i];
+    Strongroom__V1__PendingAction *pending[SR_PENDING_ACTIONS_MAX];
+    Strongroom__V1__PolicyState state = keeps_point ? *earlier : *later;
+    const Strongroom__V1__PolicyState *other = keeps_point ? later : earlier;
+    copy_lists(&edit, &state, (struct sr_bytes){0}, other->n_retained + other->n_holds);
+    for (size_t i = 0; i < other->n_retained; i++) {
+        if (find_pattern(&state, other->retained[i]->keys) == NULL) {
+            state.retained[state.n_retained++] = other->retained[i];
         }
+    }
+    if (keeps_point) {
+        add_later_holds(&state, later);
+        drop_ended_actions(&state, later, pending);
     }
     sr_buf_clear(out);
     return sr_message_append(out, &state.base);

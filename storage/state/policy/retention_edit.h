@@ -24,7 +24,7 @@ void sr_retention_edit_close(struct sr_retention_edit *edit);
 /* Follows a change of the policy. */
 void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                          const struct sr_policy *from, const struct sr_policy *to,
-                         int64_t compact_revision);
+                         int64_t compact_revision, uint64_t wall_ms);
 /* Adds edit->hold, or replaces that of the same subject. False: it exceeds SR_HOLDS_BYTES_MAX. */
 bool sr_retention_hold(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                        int64_t compact_revision);
@@ -35,10 +35,12 @@ void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__Policy
 /* Whether @state has space for the patterns of @to. */
 bool sr_retention_fits(const Strongroom__V1__PolicyState *state, const struct sr_policy *to);
 
-/* Adapts the packed state @newest to a restored point, whose state was @point: its holds and
- * patterns cover the restored history, and no pattern of @point is lost. Returns @newest if that
- * changes nothing, or else the content of @out, from which both may borrow. */
+/* Merges the packed state @newest, which may be empty, with that of a restored @point. The result
+ * is @newest with the patterns of both, or with @keeps_point, @point with the patterns and holds of
+ * both. They cover the restored history. Returns one of the two, or the content of @out, from which
+ * both may borrow. */
 struct sr_bytes sr_retention_restore(struct sr_bytes newest, struct sr_bytes point,
-                                     int64_t compact_revision, struct sr_buf *out);
+                                     bool keeps_point, int64_t compact_revision,
+                                     struct sr_buf *out);
 
 #endif

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests retained history, legal holds, purges, and `erase --due` through the command, also after restores."""
 
+import contextlib
 import json
 
 import pytest
@@ -157,3 +158,89 @@ def test_time_only_makes_subjects_due(deployment):
     assert [one["subject"] for one in run(cluster, "erase", "--due")] == [SUBJECT] and values(cluster) == ["rest", "rest"]
     assert run(cluster, "erase", "--due", "--reason", "schedule", "--yes", "--wait", "0")[-1]["subjects"] == 1
     assert run(cluster, "erase", "--due") == values(cluster) == []
+
+
+@contextlib.contextmanager
+def one_incremental_backup(deployment):
+    deployment.wait_backed_up()
+    away = deployment.target.rename(deployment.path / "away")
+    yield
+    away.rename(deployment.target)
+    deployment.wait_backed_up()
+
+
+def test_old_users_keeps_the_holds_of_both_times_and_no_canceled_purge(deployment):
+    cluster, node = start(deployment)
+    put(node, KEY.encode(), b"rest")
+    purge = run(cluster, "purge", KEY, "--reason", "mistake")[0]["pending_id"]
+    run(cluster, "hold", "place", "person/2/", "--reason", "case 16")
+    deployment.wait_backed_up()
+    point = put(node, b"lock", b"")
+    put(node, b"lock", b"")
+    cluster.strongroom("pending", "cancel", str(purge))
+    request_and_confirm(cluster, "hold", "release", "person/2/")
+    run(cluster, "hold", "place", "person/3/", "--reason", "case 18")
+    deployment.wait_backed_up()
+    deployment.policy_options = []
+    restore(deployment, "--at", str(point), "--old-users")
+    assert ([one["subject"] for one in run(cluster, "hold", "list")], run(cluster, "pending", "list")) == (["person/2/", "person/3/"], [])
+
+
+def test_a_restore_within_a_backup_repeats_an_earlier_purge(deployment):
+    cluster, node = start(deployment)
+    with one_incremental_backup(deployment):
+        cluster.apply_policy(RETENTION)
+        for value in b"rest", b"walk":
+            put(node, KEY.encode(), value)
+            put(node, b"person/2/plan", value)
+        request_and_confirm(cluster, "purge", KEY)
+        point = put(node, b"lock", b"")
+        put(node, b"lock", b"")
+    assert restore_new_cluster(deployment, "--at", str(point)).returncode == 0
+    deployment.start()
+    assert values(cluster) == ["walk"] and values(cluster, "person/2/plan") == ["walk", "rest"]
+
+
+def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment, tmp_path):
+    cluster, node = start(deployment)
+    (tmp_path / "letter").write_text("dear colleague")
+    cluster.strongroom("blob", "put", KEY, "--file", tmp_path / "letter")
+    replaced = put(node, KEY.encode(), b"walk")
+    with one_incremental_backup(deployment):
+        send(node, messages.CompactionRequest(revision=replaced))
+        wait_for(lambda: deployment.revision() > replaced, "the deletion of the chunks")
+        point = put(node, b"lock", b"")
+        run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    restore(deployment, "--at", str(point))
+    assert "walk" in cluster.strongroom("export", "--subject", SUBJECT, "--no-audit").stdout
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+def test_a_time_before_the_first_retained_write_can_be_read(deployment, is_held):
+    cluster, node = start(deployment)
+    put(node, KEY.encode(), b"rest")
+    compact(node)
+    if is_held:
+        run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    else:
+        cluster.apply_policy(RETENTION)
+    then = time_between_writes()
+    put(node, KEY.encode(), b"walk")
+    compact(node)
+    assert cluster.strongroom("get", KEY, "--at", then).stdout == "rest"
+
+
+def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
+    cluster, node = start(deployment)
+    put(node, b"old/1/plan", b"older than its subject's key")
+    cluster.apply_policy({"erasure.subjects": ["person/*/", "old/*/"], "storage.retention": [{"keys": "old/*/", "period": "8y"}]})
+    request_and_confirm(cluster, "purge", "old/1/plan")
+    cluster.strongroom("del", "old/1/plan")
+    point = deployment.wait_backed_up()
+    erase(cluster, "old/1/")
+    cluster.strongroom("erase", "old/1/", "--confirm", "--yes", "--reason", "checked", "--wait", "0", client="root", check=False)
+    put(node, b"lock", b"")
+    deployment.wait_backed_up()
+    deployment.policy_options = []
+    restore(deployment, "--at", str(point))
+    assert values(cluster, "old/1/plan") == []

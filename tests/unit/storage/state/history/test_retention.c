@@ -404,6 +404,39 @@ static void an_erasure_compacts_only_for_retained_values_without_a_subject_key(v
     assert_int_equal(snapshot_of(fixture).versions, 1);
 }
 
+static void an_erasure_finds_the_copy_of_such_a_value_after_a_purge(void **state)
+{
+    Strongroom__Command *copy = put_text("p/1/a", "");
+    copy->put->ignore_value = true;
+    applied(*state, policy_init("erasure.grace_period=0 " PEOPLE));
+    write_versions(*state, "p/1/a", 1);
+    applied(*state, policy_apply("ada", AT_ONCE PEOPLE));
+    applied(*state, encrypted(*state, copy));
+    applied(*state, purge("p/1/a"));
+    write_versions(*state, "p/1/a", 2);
+    compact_all(*state);
+    applied(*state, erase("p/1/"));
+    assert_int_equal(count_at(*state, "p/1/a", "", 4), 0);
+}
+
+static void a_purge_keeps_what_is_written_after_its_request(void **state)
+{
+    applied(*state, policy_init(WAITING PEOPLE));
+    for (int i = 0; i < 2; i++) { /* the second request replaces the first */
+        write_versions(*state, "p/1/a", 2);
+        applied(*state, purge("p/1/a"));
+    }
+    write_versions(*state, "p/1/a", 1);
+    applied(*state, del(delete_request("p/1/a", "")));
+    apply_fails(*state, policy_decide("bob", 1, true), SR_API_ACTION_NOT_PENDING);
+    applied(*state, policy_decide("bob", 2, true));
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(snapshot_of(*state).versions, 3 + i);
+        assert_int_equal(history(*state, "p/1/a")->n_versions, 3);
+        compact_all(*state);
+    }
+}
+
 static void holds_are_validated_and_bounded(void **state)
 {
     char subject[SR_HOLD_NAME_BYTES_MAX];
@@ -468,6 +501,9 @@ static void a_subject_is_due_after_its_last_put_or_delete(void **state)
     assert_int_equal(count_due(fixture, 2001), 496);
     assert_int_equal(count_due(fixture, 2501), 498);
     apply_fails(fixture, listed, SR_API_SUBJECT_CHANGED);
+    compact_all(fixture);
+    listed->erasure->erase->subject = data_of("p/7/");
+    apply_fails(fixture, listed, SR_API_SUBJECT_CHANGED);
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, commands_setup, teardown)
@@ -481,6 +517,8 @@ int main(void)
         TEST(a_hold_stops_what_is_pending_and_its_release_waits),
         TEST(a_release_does_not_hide_a_compaction_from_incremental_backups),
         TEST(an_erasure_compacts_only_for_retained_values_without_a_subject_key),
+        TEST(an_erasure_finds_the_copy_of_such_a_value_after_a_purge),
+        TEST(a_purge_keeps_what_is_written_after_its_request),
         TEST(holds_are_validated_and_bounded),
         TEST(a_subject_is_due_after_its_last_put_or_delete),
     };
