@@ -4,8 +4,8 @@
  * batch has its own short read transaction and resumes at a key. It checks:
  *
  *    pages     as described in pages.h, before LMDB reads them; none may be in the free list
- *    entries   each header, record, index entry, audit block, and row of the audit index is
- * authentic tables    `meta` matches its digest; index and log have the versions that were written,
+ *    entries   each header, record, audit block, and row of an index is authentic
+ *    tables    `meta` matches its digest; index and log have the versions that were written,
  *              unless compaction ran during the pass
  *
  * Any thread, one at a time.

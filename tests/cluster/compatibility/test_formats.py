@@ -49,6 +49,8 @@ def assert_records(cluster):
     for key in ("deleted", "person/4712/allergy"):
         assert run(cluster, "get", key, check=False).returncode == 3
     assert run(cluster, "blob", "get", "letter").stdout.split() == list(map(str, range(1, 20001)))
+    assert run(cluster, "find", "nhs", "9434765919", "--keys-only").stdout.split() == ["person/4711/Patient"]
+    assert "person/4711/" in run(cluster, "hold", "list").stdout
     assert cluster.etcdctl_json("get", "leased")["kvs"][0]["lease"]
 
     password = {"STRONGROOM_USER": "nurse", "STRONGROOM_PASSWORD": "Fixture-password-1"}
