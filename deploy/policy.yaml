@@ -32,6 +32,9 @@ encryption:
   data_key:
     max_age: 365d # the age at which the key is rotated
     max_uses: 4294967296 # the number of uses at which it is rotated
+    # How long after an erasure it is rotated, if the node has had an index. This removes erased values
+    # from the pages of the database. 0 means never.
+    erasure_delay: 20d
   # The backup secret encrypts and signs backups; a use is one backup. Each
   # rotation changes the fingerprint, and --signed-by with an old fingerprint finds only old backups.
   # Set max_age only if an operator records each new fingerprint.

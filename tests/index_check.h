@@ -38,7 +38,7 @@ static inline Strongroom__V1__FindResponse *index_find(struct sr_view *view,
     do {
         SR_AUTO(sr_find_close) struct sr_find find = {0};
         struct sr_find_options options = {.request = &request, .permits = index_permits_all};
-        sr_check(sr_find_prepare(view, &request, &options.index) == SR_API_NONE);
+        sr_check(sr_find_prepare(&find, view, &request, &options.index) == SR_API_NONE);
         for (int status = SR_AGAIN; status != SR_OK;) {
             sr_check(status == SR_AGAIN);
             status = sr_find_step(&find, &options, view, NULL);

@@ -27,7 +27,7 @@ type Query struct {
 	Descending bool
 	KeysOnly   bool
 	PageSize   int    // 0: 100. A page has at most 1,000 records, and may have fewer, or none
-	PageToken  string // from FindPage. It contains an indexed value
+	PageToken  string // from FindPage. Outside a subject, it shows an indexed value
 }
 
 // Range is the indexed values from Start up to, but not including, End. An empty bound is open.

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "node/encryption/internal.h"
+#include "storage/mvcc/index/entries.h"
 #include "storage/state/backup/backups.h"
 
 /* A key from further in the future was dated by a wrong clock, and is due. */
@@ -56,6 +57,13 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
                          apply_jitter(rotation, config->policy.encryption.data_key_max_age_ms));
     key->uses = sr_uses_count(rotation);
     bool is_reencrypted = sr_store_oldest_key(rotation->options.store) == key->id;
+    uint64_t erasure_due_ms =
+        due_at(sr_entries_erased_ms(rotation->options.store),
+               apply_jitter(rotation, config->policy.encryption.data_key_erasure_delay_ms));
+    if (is_reencrypted && erasure_due_ms != 0 &&
+        (key->due_ms == 0 || erasure_due_ms < key->due_ms)) {
+        key->due_ms = erasure_due_ms;
+    }
     for (size_t i = info.count - 1; i-- > 0;) {
         key = add_key(list, SR_DATA_KEY, "keyring", &info.data_keys[i]);
         key->percent = is_reencrypted ? 100 : atomic_load(&rotation->reencrypt.percent);

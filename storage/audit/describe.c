@@ -183,6 +183,7 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         const Strongroom__V1__BlobReadRequest *read = (const void *)request;
         add_number(description, "revision", (uint64_t)read->revision);
         add_number(description, "offset", (uint64_t)read->offset);
+        add_number(description, "no_data", read->limit == 0);
     }
     if (request->descriptor == &strongroom__v1__audit_read_request__descriptor) {
         /* The entry also covers the calls that continue this one, with any end and any filters. */

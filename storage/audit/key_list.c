@@ -4,6 +4,7 @@
  */
 #include "storage/audit/key_list.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/blob.pb-c.h"
@@ -125,6 +126,32 @@ bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret)
     ret->begin = sr_read_bytes(reader, sr_read_varint(reader));
     ret->end = sr_read_bytes(reader, sr_read_varint(reader));
     return !reader->failed;
+}
+
+static int compare_items(const void *a, const void *b)
+{
+    return sr_bytes_compare(((const struct sr_audit_key *)a)->begin,
+                            ((const struct sr_audit_key *)b)->begin);
+}
+
+void sr_audit_keys_sort(struct sr_buf *keys)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf array = {0};
+    struct sr_reader reader = sr_reader_of(keys->data, keys->size);
+    for (struct sr_audit_key key; sr_audit_keys_next(&reader, &key);) {
+        sr_buf_append(&array, &key, sizeof(key));
+    }
+    struct sr_audit_key *items = (void *)array.data;
+    size_t count = array.size / sizeof(*items);
+    if (count < 2) {
+        return;
+    }
+    struct sr_buf unsorted = SR_TAKE(*keys);
+    qsort(items, count, sizeof(*items), compare_items);
+    for (size_t i = 0; i < count; i++) {
+        sr_audit_keys_add(keys, items[i].use, items[i].begin, items[i].end);
+    }
+    sr_buf_wipe(&unsorted);
 }
 
 struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max)

@@ -40,6 +40,9 @@ void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *t
  * false for other requests. */
 bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request);
 
+/* Sorts the items by their first keys. */
+void sr_audit_keys_sort(struct sr_buf *keys);
+
 /* Reads the next item. Returns false at the end of the list. */
 bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret);
 

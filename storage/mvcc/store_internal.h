@@ -122,6 +122,7 @@ struct sr_store {
         int64_t published;        /* mutex */
         _Atomic int64_t flushing; /* like compacting_to: LMDB may have the changes up to here */
         atomic_bool has_deferred; /* the last flush left entries to delete */
+        bool was_used;            /* the database had entries at some time before the open */
         _Atomic uint64_t counts[SR_ENTRY_COUNTS];
     } entries;
     struct sr_store_metrics metrics;

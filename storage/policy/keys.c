@@ -121,6 +121,7 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("encryption.master_key.max_age", encryption.master_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
     DURATION("encryption.data_key.max_age", encryption.data_key_max_age_ms, 0, 36500 * DAY, 365 * DAY),
     NUMBER("encryption.data_key.max_uses", encryption.data_key_max_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32),
+    DURATION("encryption.data_key.erasure_delay", encryption.data_key_erasure_delay_ms, 0, 36500 * DAY, 20 * DAY),
     DURATION("encryption.backup_secret.max_age", encryption.backup_secret_max_age_ms, 0, 36500 * DAY, 0),
     NUMBER("encryption.backup_secret.max_uses", encryption.backup_secret_max_uses, 0, UINT64_C(1) << 50, 100000000),
 

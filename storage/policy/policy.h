@@ -41,6 +41,7 @@ struct sr_policy {
         uint64_t master_key_max_age_ms;
         uint64_t data_key_max_age_ms;
         uint64_t data_key_max_uses;
+        uint64_t data_key_erasure_delay_ms;
         uint64_t backup_secret_max_age_ms;
         uint64_t backup_secret_max_uses;
     } encryption;

@@ -18,7 +18,7 @@ static const struct {
 } topics[REPORT_TOPIC_COUNT] = {
     [REPORT_TOPIC_RECORD] = {"Calls", {0}},
     [REPORT_TOPIC_POLICY] = {"Changes of the policy, and pending actions",
-                             {.operation = "policy,pending"}},
+                             {.operation = "policy,pending,index.create,index.drop"}},
     [REPORT_TOPIC_AUDIT_POLICY] = {"Changes of the audit policy", {.operation = "audit.replace"}},
     [REPORT_TOPIC_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
     [REPORT_TOPIC_DROPPED] = {"Denials that were only counted", {.operation = "audit.left_out"}},

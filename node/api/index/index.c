@@ -65,7 +65,7 @@ static bool may_read(void *arg, struct sr_bytes key)
 
 /* Completes @options and @reader. No error depends on which records exist. */
 static enum sr_api_error admit(struct reader *reader, struct api_pending *pending,
-                               const struct sr_view *view, struct sr_find_options *options)
+                               struct sr_view *view, struct sr_find_options *options)
 {
     struct sr_api *api = reader->api;
     api_access_refresh(api);
@@ -74,7 +74,8 @@ static enum sr_api_error admit(struct reader *reader, struct api_pending *pendin
                                  : api_permits_request(api, pending->call, &options->request->base);
     if (error != SR_API_NONE ||
         (error = api_identify(api, pending->call, &reader->caller)) != SR_API_NONE ||
-        (error = sr_find_prepare(view, options->request, &options->index)) != SR_API_NONE) {
+        (error = sr_find_prepare(&lookup_of(pending)->page, view, options->request,
+                                 &options->index)) != SR_API_NONE) {
         return error;
     }
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
@@ -83,6 +84,11 @@ static enum sr_api_error admit(struct reader *reader, struct api_pending *pendin
     if (api_auth_is_enabled(api) &&
         sr_access_needs_attribution(api_access(api), &reader->caller, keys.begin, keys.end)) {
         return SR_API_ATTRIBUTION_REQUIRED;
+    }
+    /* Even without a result, the duration would show whether a person has a value. */
+    if (api_auth_is_enabled(api) &&
+        !sr_access_reads_any(api_access(api), &reader->caller, keys.begin, keys.end)) {
+        return SR_API_PERMISSION_DENIED;
     }
     lookup_of(pending)->needs_entry |= api_audit_is_on(api) && api_audit_covers(api, &keys);
     return SR_API_NONE;

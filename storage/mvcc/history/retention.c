@@ -165,15 +165,21 @@ const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view)
     return message_for(view, SR_SYSTEM_POLICY);
 }
 
+struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key)
+{
+    SR_SHARED const Strongroom__ErasureState *erasure = message_for(view, SR_SYSTEM_ERASURE);
+    size_t size = 0;
+    for (size_t i = 0; size == 0 && i < erasure->n_patterns; i++) {
+        size = sr_subject_size(erasure->patterns[i]->text, key);
+    }
+    return (struct sr_bytes){key.data, size};
+}
+
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
                        struct sr_err *err)
 {
-    SR_SHARED const Strongroom__ErasureState *erasure = message_for(view, SR_SYSTEM_ERASURE);
     *ret = -1;
-    for (size_t i = 0; i < erasure->n_patterns; i++) {
-        struct sr_bytes subject = {key.data, sr_subject_size(erasure->patterns[i]->text, key)};
-        SR_TRY(find_marker(view, SR_PURGE_SUBJECT, subject, revision, ret, err));
-    }
+    SR_TRY(find_marker(view, SR_PURGE_SUBJECT, sr_view_subject(view, key), revision, ret, err));
     return find_marker(view, SR_PURGE_KEY, key, revision, ret, err);
 }
 

@@ -57,6 +57,8 @@ bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_int
 /* Returns a reference to the policy state (proto/shared.h). It may be newer than @view, which then
  * has more versions than it needs. */
 const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view);
+/* Returns the prefix of @key that is its subject. It is empty if there is none. */
+struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key);
 /* Sets @ret to the highest bound of the markers for @key or its subject up to @revision, or to -1.
  */
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,

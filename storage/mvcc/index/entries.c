@@ -240,6 +240,11 @@ uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_ent
     return atomic_load(&store->entries.counts[2 * (id - 1) + kind]);
 }
 
+uint64_t sr_entries_erased_ms(const struct sr_store *store)
+{
+    return atomic_load(&store->entries.counts[SR_ENTRY_COUNTS - 1]);
+}
+
 /* ---- Applying ---- */
 
 static size_t row_bytes(struct sr_bytes name, struct sr_bytes value)
@@ -306,6 +311,18 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     return SR_OK;
 }
 
+/* Deleted records and dropped indexes count too, because LMDB overwrites nothing. */
+void sr_entries_note_erasure(struct sr_store *store, struct sr_bytes subject, uint64_t wall_ms)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+    if ((store->entries.was_used || store->entries.applied > 0) &&
+        sr_entries_erased_ms(store) == 0) {
+        store->entries.counts[SR_ENTRY_COUNTS - 1] = wall_ms;
+        /* A flush stores the counts only if it has a row. */
+        add_row(store, name_list(subject, &name), (struct sr_bytes){0});
+    }
+}
+
 /* ---- Flushing ---- */
 
 int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
@@ -317,6 +334,7 @@ int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
     SR_TRY(sr_meta_get_decrypted(&store->decryptor, txn, COUNTS_NAME, packed, sizeof(packed), err));
+    store->entries.was_used = true;
     for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
         store->entries.counts[i] = sr_get_u64(packed + 8 * i);
     }

@@ -49,6 +49,8 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
                     struct sr_entry *ret, struct sr_err *err);
 /* How many lists mark the index @id as INDEXED or SKIPPED, including unpublished ones. */
 uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_entry_kind kind);
+/* The time of the first erasure whose entries may remain in the pages of this database; 0: none. */
+uint64_t sr_entries_erased_ms(const struct sr_store *store);
 /* Authenticates a row of the table, and sets @ret to its value. SR_CORRUPT. */
 int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes row,
                        struct sr_bytes encrypted, struct sr_buf *ret, struct sr_err *err);
@@ -59,6 +61,8 @@ int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_b
  * Adds the database bytes that this frees to *@freed_bytes. */
 int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes list,
                    size_t *freed_bytes, struct sr_err *err);
+/* Records the erasure of @subject, whose records are deleted, for sr_entries_erased_ms. */
+void sr_entries_note_erasure(struct sr_store *store, struct sr_bytes subject, uint64_t wall_ms);
 
 /* ---- Flush thread, or while the store opens ---- */
 

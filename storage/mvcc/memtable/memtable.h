@@ -44,7 +44,7 @@ struct sr_lease_change; /* storage/mvcc/lease/lease_table.h */
 struct sr_memtable_index;
 struct sr_memtable_slot;
 
-#define SR_ENTRY_COUNTS ((size_t)2 * SR_INDEXES_MAX)
+#define SR_ENTRY_COUNTS ((size_t)2 * SR_INDEXES_MAX + 1) /* the last is sr_entries_erased_ms */
 
 struct sr_memtable {
     atomic_uint references;

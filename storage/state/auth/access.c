@@ -381,6 +381,15 @@ static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom
     return !caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], range);
 }
 
+bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
+                         struct sr_bytes key, struct sr_bytes range_end)
+{
+    const struct sr_key_ranges *sets = sets_of(access, caller->user);
+    struct sr_key_range range = range_of(key, range_end);
+    return sets != NULL && (sr_key_ranges_overlap(&sets[SR_RIGHT_READ], &range) ||
+                            sr_access_is_root(access, caller->user));
+}
+
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                  struct sr_bytes key, struct sr_bytes range_end)
 {

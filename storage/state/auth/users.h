@@ -72,6 +72,9 @@ bool sr_access_is_root(const struct sr_access *access, const char *user);
  * it. */
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end);
+/* Whether @caller has the permission to read at least one of these keys. */
+bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
+                         struct sr_bytes key, struct sr_bytes range_end);
 /* Whether a rule of @caller requires attribution for any of these keys, and the call lacks it. For
  * calls that an administrator may make without a permission on the keys. */
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,

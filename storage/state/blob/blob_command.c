@@ -16,11 +16,13 @@ static int set_part(struct sr_change *change, struct sr_blob_name name, struct s
     return sr_change_set_internal(change, sr_bytes_of(name.text), value, err);
 }
 
-static int set_ttl(struct sr_change *change, const uint8_t *id, uint32_t ttl, struct sr_err *err)
+static int set_ttl(struct sr_change *change, const Strongroom__BlobUpload *upload, uint32_t ttl,
+                   struct sr_err *err)
 {
-    uint8_t value[sizeof(ttl)];
+    uint8_t value[8];
     sr_put_u32(value, ttl);
-    return set_part(change, sr_blob_name(id, SR_BLOB_UPLOAD, 0, 0),
+    sr_put_u32(value + 4, sr_blob_erased_epoch(change->view, sr_bytes_from(upload->key)));
+    return set_part(change, sr_blob_name(upload->id.data, SR_BLOB_UPLOAD, 0, 0),
                     (struct sr_bytes){value, sizeof(value)}, err);
 }
 
@@ -49,7 +51,7 @@ static int write_chunk(struct sr_change *change, const Strongroom__BlobUpload *w
     }
     memcpy(summaries.data + at, write->summary.data, sizeof(missing));
     SR_TRY(set_part(change, group, sr_buf_bytes(&summaries), err));
-    SR_TRY(set_ttl(change, id, ttl, err));
+    SR_TRY(set_ttl(change, write, ttl, err));
     return set_part(change, sr_blob_name(id, SR_BLOB_CHUNK, write->number, 0),
                     sr_bytes_from(write->chunk), err);
 }
@@ -68,16 +70,17 @@ static int change_upload(struct sr_change *change, const Strongroom__BlobChange 
         return SR_OK;
     }
     if (command->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
-        return set_ttl(change, upload->id.data, upload->ttl, err);
+        return set_ttl(change, upload, upload->ttl, err);
     }
     struct sr_version version;
     uint32_t ttl = 0;
-    SR_TRY(sr_blob_get_upload(change->view, upload->id.data, &version, &ttl, err));
+    SR_TRY(sr_blob_get_upload(change->view, upload->id.data, sr_bytes_from(upload->key), &version,
+                              &ttl, err));
     if (ttl == 0) {
         *ret_error = aborts ? SR_API_NONE : SR_API_UPLOAD_NOT_FOUND;
         return SR_OK;
     }
-    return aborts ? set_ttl(change, upload->id.data, 0, err)
+    return aborts ? set_ttl(change, upload, 0, err)
                   : write_chunk(change, upload, ttl, ret_error, err);
 }
 

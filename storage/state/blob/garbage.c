@@ -35,7 +35,7 @@ static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t wal
     struct sr_version upload;
     uint32_t ttl = 0;
     bool is_needed = false;
-    SR_TRY(sr_blob_get_upload(view, name.id, &upload, &ttl, err));
+    SR_TRY(sr_blob_get_upload(view, name.id, (struct sr_bytes){0}, &upload, &ttl, err));
     if (name.part == SR_BLOB_UPLOAD) {
         is_needed = ttl > 0 && wall_ms < upload.time_ms + (uint64_t)ttl * 1000;
     } else if (name.part == SR_BLOB_REFERENCE) {

@@ -9,16 +9,17 @@
 #include "storage/state/blob/read.h"
 
 /* Gets the version of the blob to copy, or of the open upload. It is zeroed if there is none. */
-static int get_source(struct sr_view *view, const Etcdserverpb__BlobSource *source,
+static int get_source(struct sr_view *view, const Etcdserverpb__PutRequest *put,
                       struct sr_version *ret, struct sr_err *err)
 {
+    const Etcdserverpb__BlobSource *source = put->blob;
     *ret = (struct sr_version){0};
     if (source->copy.len > 0) {
         int status = sr_view_get(view, sr_bytes_from(source->copy), INT64_MAX, ret, err);
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
     uint32_t ttl = 0;
-    SR_TRY(sr_blob_get_upload(view, source->id.data, ret, &ttl, err));
+    SR_TRY(sr_blob_get_upload(view, source->id.data, sr_bytes_from(put->key), ret, &ttl, err));
     *ret = ttl > 0 ? *ret : (struct sr_version){0};
     return SR_OK;
 }
@@ -66,7 +67,7 @@ static int resolve_put(struct resolver *resolver, Etcdserverpb__PutRequest *put,
     source->upload = (ProtobufCBinaryData){0};
     source->size = 0;
     struct sr_version version;
-    SR_TRY(get_source(resolver->view, source, &version, err));
+    SR_TRY(get_source(resolver->view, put, &version, err));
     source->revision = version.mod_revision;
     int status =
         source->copy.len > 0
@@ -129,7 +130,7 @@ int sr_blob_check(struct sr_view *view, const Etcdserverpb__PutRequest *put,
         return SR_OK;
     }
     struct sr_version version;
-    SR_TRY(get_source(view, source, &version, err));
+    SR_TRY(get_source(view, put, &version, err));
     if (version.mod_revision == 0) {
         *ret_error = source->copy.len > 0 ? SR_API_BLOB_NOT_FOUND : SR_API_UPLOAD_NOT_FOUND;
     } else if (version.mod_revision != source->revision) {

@@ -11,6 +11,7 @@
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/erasure/grace_period.h"
@@ -295,6 +296,7 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     request.range_end = (ProtobufCBinaryData){entry->subject.len, step->end};
     SR_TRY(sr_change_delete_range(&step->change, &request, &unwanted, err));
     entry->records = step->change.events;
+    sr_entries_note_erasure(step->change.store, step->keys.begin, step->wall_ms);
     sr_change_purge(&step->change, SR_PURGE_SUBJECT, step->keys.begin, INT64_MAX);
     entry->revision = sr_change_revision(&step->change);
     return sr_change_end(&step->change, err);

@@ -56,19 +56,6 @@ bool sr_index_matches(const Strongroom__V1__IndexStatus *index, struct sr_bytes 
     return size > 0 && (size == key.size || key.data[size - 1] == '/');
 }
 
-struct sr_interval sr_index_interval(const Strongroom__V1__IndexStatus *index,
-                                     struct sr_bytes prefix, struct sr_buf *end)
-{
-    struct sr_bytes fixed = {(const uint8_t *)index->keys, strcspn(index->keys, "*")};
-    struct sr_bytes begin = prefix.size > fixed.size ? prefix : fixed;
-    sr_buf_append(end, begin.data, begin.size);
-    while (end->size > 0 && ++end->data[end->size - 1] == 0) {
-        end->size--;
-    }
-    return (struct sr_interval){begin.size > 0 ? begin : SR_SMALLEST_KEY,
-                                end->size > 0 ? sr_buf_bytes(end) : SR_NO_END};
-}
-
 /* The longest prefix of @key that ends with the slash after a star of @pattern. May be empty. */
 static struct sr_bytes scope_of(const char *pattern, struct sr_bytes key)
 {
@@ -85,6 +72,33 @@ static struct sr_bytes scope_of(const char *pattern, struct sr_bytes key)
         pattern = slash + 1;
     }
     return scope;
+}
+
+struct sr_interval sr_index_interval(const Strongroom__V1__IndexStatus *index,
+                                     struct sr_bytes prefix, struct sr_buf *bounds)
+{
+    struct sr_bytes scope = scope_of(index->keys, prefix);
+    const char *rest = index->keys;
+    for (size_t at = 0; at < scope.size; at++) {
+        rest += scope.data[at] == '/' ? strcspn(rest, "/") + 1 : 0;
+    }
+    size_t fixed = strcspn(rest, "*");
+    if (prefix.size > scope.size + fixed && memcmp(prefix.data + scope.size, rest, fixed) == 0) {
+        scope = prefix;
+        fixed = 0;
+    }
+    size_t size = scope.size + fixed;
+    for (int i = 0; i < 2; i++) {
+        sr_buf_append(bounds, scope.data, scope.size);
+        sr_buf_append(bounds, rest, fixed);
+    }
+    while (bounds->size > size && ++bounds->data[bounds->size - 1] == 0) {
+        bounds->size--;
+    }
+    return (struct sr_interval){size > 0 ? (struct sr_bytes){bounds->data, size} : SR_SMALLEST_KEY,
+                                bounds->size > size
+                                    ? (struct sr_bytes){bounds->data + size, bounds->size - size}
+                                    : SR_NO_END};
 }
 
 void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,

@@ -16,9 +16,9 @@ enum sr_index_type { SR_INDEX_NUMBER = 1, SR_INDEX_STRING };
 bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index);
 bool sr_index_matches(const Strongroom__V1__IndexStatus *index, struct sr_bytes key);
 /* Returns an interval with all keys that match @index and begin with @prefix. It points into
- * those two and into @end, an empty buffer. */
+ * @bounds, an empty buffer. */
 struct sr_interval sr_index_interval(const Strongroom__V1__IndexStatus *index,
-                                     struct sr_bytes prefix, struct sr_buf *end);
+                                     struct sr_bytes prefix, struct sr_buf *bounds);
 
 /* Appends the start of the names in the smallest scope that has all keys with @prefix. */
 void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,

@@ -5,15 +5,19 @@
  */
 #include "storage/state/index/find.h"
 
+#include "proto/internal_key.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/index/build.h"
 #include "storage/state/index/extract.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/kv/revision.h"
 
 #define DEFAULT_LIMIT   100
+#define TOKEN_ENCRYPTED 3 /* the first byte, which is otherwise an sr_index_type */
 #define TOKEN_BYTES_MAX (SR_INDEX_ORDERED_BYTES + 2 * SR_ENTRY_HASH_BYTES + 2)
 
 enum { RESPONSE_KVS = 2, RESPONSE_TOKEN = 3 };
@@ -33,7 +37,49 @@ static bool has_value(const Strongroom__V1__FindRequest *request)
     return request->match_case == STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
 }
 
-enum sr_api_error sr_find_prepare(const struct sr_view *view,
+/* A position contains an indexed value, and tokens end up in URLs and logs. So the subject's key
+ * encrypts it, and authenticates what precedes it. The suffix keeps that from being a record's key.
+ */
+static void append_token(struct sr_view *view, struct sr_find *find)
+{
+    struct sr_bytes subject = sr_view_subject(view, sr_buf_bytes(&find->token_key));
+    if (subject.size == 0) {
+        sr_buf_append(&find->body, find->token.data, find->token.size);
+        return;
+    }
+    find->token_key.size = subject.size;
+    sr_buf_append(&find->token_key, SR_INTERNAL_PREFIX, SR_INTERNAL_PREFIX_BYTES);
+    sr_buf_append_u8(&find->body, TOKEN_ENCRYPTED);
+    sr_buf_append(&find->body, find->token_key.data, find->token_key.size);
+    (void)sr_subject_encrypt(
+        sr_view_cipher(view), sr_buf_bytes(&find->token_key), subject.size,
+        sr_buf_bytes(&find->token),
+        sr_buf_extend(&find->body, find->token.size + SR_SUBJECT_OVERHEAD_BYTES));
+}
+
+/* Fills the empty @position. False: the token is invalid, or its subject was erased. */
+static bool read_token(struct sr_view *view, const Strongroom__V1__FindRequest *request,
+                       struct sr_buf *position)
+{
+    struct sr_bytes token = sr_bytes_from(request->page_token);
+    if (token.size == 0 || token.data[0] == SR_INDEX_NUMBER || token.data[0] == SR_INDEX_STRING) {
+        sr_buf_append(position, token.data, token.size);
+        return token.size <= TOKEN_BYTES_MAX;
+    }
+    size_t subject_size = sr_subject_size_in(token);
+    struct sr_bytes name = {token.data + 1, subject_size + SR_INTERNAL_PREFIX_BYTES};
+    size_t overhead = 1 + name.size + SR_SUBJECT_OVERHEAD_BYTES;
+    struct sr_err ignored;
+    return token.data[0] == TOKEN_ENCRYPTED && token.size > overhead &&
+           token.size - overhead <= TOKEN_BYTES_MAX &&
+           sr_key_is_internal(
+               (struct sr_bytes){name.data + subject_size, SR_INTERNAL_PREFIX_BYTES}) &&
+           sr_subject_decrypt(sr_view_cipher(view), name,
+                              (struct sr_bytes){name.data + name.size, token.size - 1 - name.size},
+                              sr_buf_extend(position, token.size - overhead), &ignored) == SR_OK;
+}
+
+enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
                                   const Strongroom__V1__FindRequest *request,
                                   const Strongroom__V1__IndexStatus **ret)
 {
@@ -46,9 +92,7 @@ enum sr_api_error sr_find_prepare(const struct sr_view *view,
         request->limit < 0 || request->prefix.len > SR_KEY_BYTES_MAX) {
         return SR_API_FIND_INVALID;
     }
-    if (request->page_token.len > TOKEN_BYTES_MAX ||
-        (request->page_token.len > 0 && request->page_token.data[0] != SR_INDEX_NUMBER &&
-         request->page_token.data[0] != SR_INDEX_STRING)) {
+    if (find->position.size == 0 && !read_token(view, request, &find->position)) {
         return SR_API_PAGE_TOKEN;
     }
     *ret = view->policy != NULL ? sr_index_named(view->policy->message, request->index) : NULL;
@@ -115,10 +159,10 @@ static bool set_bounds(struct walk *walk, enum sr_index_type type)
 static bool is_wanted(const struct walk *walk, struct sr_bytes key)
 {
     struct sr_bytes prefix = sr_bytes_from(walk->options->request->prefix);
-    return key.size >= prefix.size &&
+    /* The permission comes first, so that the duration does not identify an unreadable key. */
+    return walk->options->permits(walk->options->arg, key) && key.size >= prefix.size &&
            sr_bytes_equal((struct sr_bytes){key.data, prefix.size}, prefix) &&
-           sr_view_hides(walk->view, key) == NULL &&
-           walk->options->permits(walk->options->arg, key);
+           sr_view_hides(walk->view, key) == NULL;
 }
 
 static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err)
@@ -130,7 +174,7 @@ static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err
                     find->keys.size >= SR_FIND_PAGE_BYTES / 8;
     if (walk->is_full) {
         size_t content = sr_response_begin(&find->body, SR_RESPONSE_BYTES(RESPONSE_TOKEN));
-        sr_buf_append(&find->body, find->token.data, find->token.size);
+        append_token(walk->view, find);
         sr_response_end(&find->body, content);
         return SR_OK;
     }
@@ -144,6 +188,7 @@ static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err
     find->count++;
     find->bytes += sr_response_key_value_size(key, &version, !request->keys_only);
     replace_tail(&find->token, 0, sr_buf_bytes(&find->position));
+    replace_tail(&find->token_key, 0, version.encrypted ? key : (struct sr_bytes){0});
     sr_audit_keys_add(&find->keys, SR_AUDIT_READ, key, (struct sr_bytes){0});
     return walk->options->omits_body
                ? SR_OK
@@ -158,7 +203,6 @@ static int walk_type(struct walk *walk, enum sr_index_type type, struct sr_err *
     if (!set_bounds(walk, type)) {
         return SR_OK;
     }
-    pass(walk, sr_bytes_from(request->page_token));
     while (!walk->is_full && walk->work.left > 0) {
         pass(walk, sr_buf_bytes(&walk->find->position));
         struct sr_bytes low = sr_buf_bytes(&walk->low);
@@ -197,7 +241,9 @@ int sr_find_step(struct sr_find *find, const struct sr_find_options *options, st
     sr_index_append_head(&walk.low, options->index, sr_bytes_from(options->request->prefix));
     walk.head_size = walk.low.size;
     SR_TRY(walk_type(&walk, descends ? SR_INDEX_STRING : SR_INDEX_NUMBER, err));
-    return walk_type(&walk, descends ? SR_INDEX_NUMBER : SR_INDEX_STRING, err);
+    SR_TRY(walk_type(&walk, descends ? SR_INDEX_NUMBER : SR_INDEX_STRING, err));
+    sr_audit_keys_sort(&find->keys); /* the order of the values would outlive an erasure */
+    return SR_OK;
 }
 
 void sr_find_close(struct sr_find *find)
@@ -206,5 +252,6 @@ void sr_find_close(struct sr_find *find)
     sr_buf_wipe(&find->keys);
     sr_buf_wipe(&find->position);
     sr_buf_wipe(&find->token);
+    sr_buf_wipe(&find->token_key);
     *find = (struct sr_find){0};
 }

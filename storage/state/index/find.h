@@ -10,10 +10,11 @@
 
 /* Zero it at first. */
 struct sr_find {
-    struct sr_buf body;     /* the packed FindResponse, without its header */
-    struct sr_buf keys;     /* of its records, for the audit log (storage/audit/key_list.h) */
-    struct sr_buf position; /* the last entry that was examined, without its head */
-    struct sr_buf token;    /* likewise, the last one that was returned */
+    struct sr_buf body;      /* the packed FindResponse, without its header */
+    struct sr_buf keys;      /* of its records, for the audit log (storage/audit/key_list.h) */
+    struct sr_buf position;  /* the last entry that was examined, without its head */
+    struct sr_buf token;     /* likewise, the last one that was returned */
+    struct sr_buf token_key; /* its record, if a subject's key encrypts that */
     size_t count;
     size_t bytes;
 };
@@ -26,9 +27,9 @@ struct sr_find_options {
     bool omits_body; /* only find the keys of the page */
 };
 
-/* Validates @request, and finds its index, which is valid while @view is open. FIND_INVALID,
- * PAGE_TOKEN, INDEX_NOT_FOUND, INDEX_NOT_READY. */
-enum sr_api_error sr_find_prepare(const struct sr_view *view,
+/* Validates @request, starts @find at its token, and finds its index, which is valid while @view is
+ * open. FIND_INVALID, PAGE_TOKEN, INDEX_NOT_FOUND, INDEX_NOT_READY. */
+enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
                                   const Strongroom__V1__FindRequest *request,
                                   const Strongroom__V1__IndexStatus **ret);
 /* Continues the page. SR_AGAIN: it has skipped SR_READ_BATCH_KEYS entries; call again with a

@@ -46,8 +46,9 @@ int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command,
     hold->subject = command->policy->hold->subject;
     hold->reason = command->policy->hold->reason;
     hold->requester = requester;
-    hold->time_ms = command->wall_ms;
     struct sr_bytes subject = sr_bytes_from(hold->subject);
+    const Strongroom__V1__LegalHold *earlier = sr_hold_of(step->next, subject);
+    hold->time_ms = earlier != NULL ? earlier->time_ms : command->wall_ms;
     *step->error = check_request(subject, hold->reason);
     if (*step->error != SR_API_NONE) {
         return SR_OK;
@@ -132,6 +133,8 @@ int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingA
         sr_retention_release(&step->edit, step->next, sr_hold_action_name(action));
         return SR_OK;
     }
+    sr_audit_keys_add(&step->change->store->apply_context->audit.description.keys, SR_AUDIT_DELETE,
+                      sr_hold_action_name(action), (struct sr_bytes){0});
     struct sr_change change = *step->change; /* its revision ends before the state is installed */
     sr_change_purge(&change, SR_PURGE_KEY, sr_hold_action_name(action), action->purge_revision);
     SR_TRY(sr_change_end(&change, err));

@@ -311,6 +311,28 @@ def test_a_blob_follows_its_new_subject_also_in_backups(deployment):
     assert list(map(Web(deployment.start()).get, keys)) == [404, DATA, 404]
 
 
+def test_an_erasure_ends_the_uploads_of_its_subject(one_node):
+    start_with_subjects(one_node)
+    web = Web(one_node.nodes[0])
+    uploads = {key: web.blob("create", key=key)["upload"] for key in (b"person/1/a", b"person/2/a")}
+    for key, upload in uploads.items():
+        web.blob("write", key=key, upload=upload, data=b"x")
+    erase(one_node, "person/1/")
+    for (key, upload), error in zip(uploads.items(), ("has ended", None)):
+        web.blob("write", error, key=key, upload=upload, data=b"x")
+        web.call("kv/put", error, key=key, blob={"upload": upload, "size": 1})
+    web.put("person/1/a", b"new")
+
+
+def test_the_audit_log_distinguishes_head_from_get(web):
+    web.headers["on-behalf-of"] = "nurse"
+    web.put("care/a", b"x")
+    for method, count in ("HEAD", 0), ("GET", 1):
+        web.send(method, "blobs/care/a")
+        entries = search(web.node.cluster, "--operation", "blob.read")
+        assert [entry["on_behalf_of"] for entry in entries if "no_data" not in entry["detail"]] == ["nurse"] * count
+
+
 def test_exports_and_etcd_snapshots_have_the_data(web, tmp_path):
     cluster, command = web.node.cluster, Command(web.node.cluster)
     (tmp_path / "data").write_bytes(DATA)

@@ -320,7 +320,7 @@ static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
         request.prefix = data_of(prefixes[i]);
         request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
         request.all = true;
-        assert_int_equal(sr_find_prepare(view, &request, &options.index), SR_API_NONE);
+        assert_int_equal(sr_find_prepare(&find, view, &request, &options.index), SR_API_NONE);
         if (i == 0) { /* it ends before the slash */
             assert_int_equal(sr_find_step(&find, &options, view, NULL), SR_AGAIN);
         }

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests what indexes reveal to callers without permission, and after an erasure."""
+
+import json
+
+import pytest
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+
+from harness import messages as m
+from harness import search
+from harness.audit import cluster as audited
+from harness.audit.report import Report
+from harness.cluster import wait_for
+from harness.erasure.cluster import erase, put, rejection, send, start_with_subjects
+
+NUMBERS = {b"person/c/Patient": b"9434765917000", b"person/a/Patient": b"9434765918000", b"person/b/Patient": b"9434765919000"}
+KEY = b"person/a/Patient"
+
+
+@pytest.fixture
+def node(one_node):
+    audited.configure(one_node.nodes)
+    one_node.pki.client("root")
+    start_with_subjects(one_node)
+    one_node.strongroom("index", "create", "nhs", "--keys", "person/*/Patient", "--field", "n", "--unique")
+    for key, number in NUMBERS.items():
+        put(one_node.nodes[0], key, b'{"n": "%s"}' % number)
+    return one_node.nodes[0]
+
+
+def encoded(value):
+    return bytes(byte + 1 for byte in value)
+
+
+def test_a_lookup_needs_a_readable_key(node):
+    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password", "role add care",
+                 "user grant-role app care", "role grant-permission care read person/a/Invoice/ --prefix",
+                 "role grant-permission care read person/b/Patient", "auth enable"):
+        node.cluster.strongroom(*line.split(), client="root")
+    for prefix in b"", b"person/b", b"person/b/", b"person/b/Patient":
+        assert len(send(node, m.FindRequest(index="nhs", prefix=prefix)).kvs) == 1
+    for prefix in b"person/a/", b"person/a/Invoice/", b"person/c/", b"person/absent/":
+        assert "permission denied" in rejection(node, m.FindRequest(index="nhs", prefix=prefix))
+    wait_for(lambda: audited.search(node.cluster, "--denied", "--key", KEY.decode(), client="root"), "the denial's entry")
+
+
+def test_a_failed_write_does_not_show_who_has_a_value(node):
+    lease = int(node.cluster.etcdctl("lease", "grant", "600").stdout.split()[1], 16)
+
+    def puts(*requests):
+        return m.TxnRequest(success=[m.RequestOp(request_put=request) for request in requests])
+
+    with pytest.raises(Exception, match="lease"):
+        for batch in range(1000):
+            leased = [m.PutRequest(key=b"%04000d" % (100 * batch + i), lease=lease) for i in range(100)]
+            send(node, puts(*leased))
+    claim = m.PutRequest(key=b"person/x/Patient", value=b'{"n": "%s"}' % NUMBERS[KEY])
+    assert len({rejection(node, puts(claim, m.PutRequest(key=key), *leased)) for key in NUMBERS}) == 1
+
+
+def test_a_lookup_leaves_no_value_behind(node):
+    token = send(node, m.FindRequest(index="nhs", limit=2)).next_page_token
+    entry, = audited.search(node.cluster, "--operation", "index.find")
+    assert [one["key"] for one in entry["keys"]] == ["person/a/Patient", "person/c/Patient"]
+    assert encoded(NUMBERS[KEY]) not in token
+    for at in range(1, len(token)):
+        for broken in token[:at], token[:at] + bytes([token[at] ^ 128]) + token[at + 1:]:
+            assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=broken))
+    erase(node.cluster, "person/c/")
+    assert [kv.key for kv in send(node, m.FindRequest(index="nhs", page_token=token)).kvs] == [b"person/b/Patient"]
+    erase(node.cluster, "person/a/")
+    assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=token))
+
+
+def is_on_disk(node, number):
+    """Searches for the first block of the name of the number's unique entry."""
+    block = (b"\1\2\2" + encoded(number))[:15] + b"\x10"
+    needles = {key: Cipher(algorithms.AES(search.hkdf(key, "strongroom names")),
+                           modes.CBC(search.hkdf(key, "strongroom names iv")[:16])).encryptor().update(block)
+               for key in search.data_keys(node).values()}
+    return bool(search.in_directory(node.data_dir, needles))
+
+
+def test_an_erased_value_leaves_the_database_file(node):
+    cluster = node.cluster
+    audited.flush(cluster)
+    assert is_on_disk(node, NUMBERS[KEY])
+    cluster.strongroom("del", KEY.decode())
+    audited.flush(cluster)
+    erase(cluster, "person/a/")
+    audited.flush(cluster)
+    old, = search.data_keys(node)
+    cluster.apply_policy({"encryption.data_key.erasure_delay": "1ms"})
+    wait_for(lambda: old not in search.data_keys(node), "the rotation")
+    cluster.wait_ready()
+    assert [key for key, number in NUMBERS.items() if not is_on_disk(node, number)] == [KEY]
+    assert "key_overdue" not in str(cluster.findings()) and list(search.data_keys(node)) == [old + 1]
+
+
+def test_the_audit_log_shows_what_administrators_do_to_a_record(node):
+    cluster, key = node.cluster, KEY.decode()
+    cluster.strongroom("purge", key, "--reason", "misfiled")
+    for option, operations in ("--reads", ["index.create"]), ("--writes", ["put", "policy.purge"]):
+        assert [entry["operation"] for entry in audited.search(cluster, "--key", key, option)] == operations
+    assert "index.create" in str(Report(cluster)["Changes of the policy, and pending actions"])
+    holds = []
+    for _ in range(2):
+        cluster.strongroom("hold", "place", "person/a/", "--reason", "case 17")
+        holds.append(json.loads(cluster.strongroom("hold", "list", "--json").stdout))
+    assert holds[0] == holds[1]
