@@ -211,7 +211,9 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
     json_object_set_new(result, "former_holders", erase_print_former(erase->status, number));
     json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
     json_object_set_new(result, "complete", json_boolean(is_complete));
-    output_result(result, "%s. The names of the records stay in backups and in the audit log\n",
+    output_result(result,
+                  "%s. The names of the records stay in backups and in the audit log,\n"
+                  "and any indexed values on the nodes until their data keys are rotated\n",
                   is_complete ? "complete" : "not complete yet");
     if (needs_wipe(erase->status, number)) {
         output_warning("the erasure is not complete until the former key holders are wiped");

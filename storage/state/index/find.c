@@ -58,13 +58,14 @@ static void append_token(struct sr_view *view, struct sr_find *find)
 }
 
 /* Fills the empty @position. False: the token is invalid, or its subject was erased. */
-static bool read_token(struct sr_view *view, const Strongroom__V1__FindRequest *request,
-                       struct sr_buf *position)
+static bool read_token(struct sr_view *view, const Strongroom__V1__IndexStatus *index,
+                       struct sr_bytes token, struct sr_buf *position)
 {
-    struct sr_bytes token = sr_bytes_from(request->page_token);
-    if (token.size == 0 || token.data[0] == SR_INDEX_NUMBER || token.data[0] == SR_INDEX_STRING) {
+    if (token.data[0] == SR_INDEX_NUMBER || token.data[0] == SR_INDEX_STRING) {
         sr_buf_append(position, token.data, token.size);
-        return token.size <= TOKEN_BYTES_MAX;
+        /* Timing a lookup from a forged position would show whether one person has a value. */
+        return token.size <= TOKEN_BYTES_MAX &&
+               sr_view_subject(view, sr_bytes_of(index->keys)).size == 0;
     }
     size_t subject_size = sr_subject_size_in(token);
     struct sr_bytes name = {token.data + 1, subject_size + SR_INTERNAL_PREFIX_BYTES};
@@ -92,13 +93,14 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
         request->limit < 0 || request->prefix.len > SR_KEY_BYTES_MAX) {
         return SR_API_FIND_INVALID;
     }
-    if (find->position.size == 0 && !read_token(view, request, &find->position)) {
-        return SR_API_PAGE_TOKEN;
-    }
     *ret = view->policy != NULL ? sr_index_named(view->policy->message, request->index) : NULL;
-    return *ret == NULL                                                  ? SR_API_INDEX_NOT_FOUND
-           : (*ret)->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY ? SR_API_INDEX_NOT_READY
-                                                                         : SR_API_NONE;
+    if (*ret == NULL || (*ret)->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
+        return *ret == NULL ? SR_API_INDEX_NOT_FOUND : SR_API_INDEX_NOT_READY;
+    }
+    return find->position.size > 0 || request->page_token.len == 0 ||
+                   read_token(view, *ret, sr_bytes_from(request->page_token), &find->position)
+               ? SR_API_NONE
+               : SR_API_PAGE_TOKEN;
 }
 
 /* Replaces all but the first @kept bytes of @buf. */
@@ -188,7 +190,7 @@ static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err
     find->count++;
     find->bytes += sr_response_key_value_size(key, &version, !request->keys_only);
     replace_tail(&find->token, 0, sr_buf_bytes(&find->position));
-    replace_tail(&find->token_key, 0, version.encrypted ? key : (struct sr_bytes){0});
+    replace_tail(&find->token_key, 0, key);
     sr_audit_keys_add(&find->keys, SR_AUDIT_READ, key, (struct sr_bytes){0});
     return walk->options->omits_body
                ? SR_OK

@@ -14,7 +14,7 @@ struct sr_find {
     struct sr_buf keys;      /* of its records, for the audit log (storage/audit/key_list.h) */
     struct sr_buf position;  /* the last entry that was examined, without its head */
     struct sr_buf token;     /* likewise, the last one that was returned */
-    struct sr_buf token_key; /* its record, if a subject's key encrypts that */
+    struct sr_buf token_key; /* the key of its record */
     size_t count;
     size_t bytes;
 };

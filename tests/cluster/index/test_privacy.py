@@ -63,6 +63,7 @@ def test_a_lookup_leaves_no_value_behind(node):
     entry, = audited.search(node.cluster, "--operation", "index.find")
     assert [one["key"] for one in entry["keys"]] == ["person/a/Patient", "person/c/Patient"]
     assert encoded(NUMBERS[KEY]) not in token
+    assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=b"\2" + encoded(NUMBERS[KEY])))
     for at in range(1, len(token)):
         for broken in token[:at], token[:at] + bytes([token[at] ^ 128]) + token[at + 1:]:
             assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=broken))
