@@ -175,6 +175,12 @@ struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key)
     return (struct sr_bytes){key.data, size};
 }
 
+uint32_t sr_view_erased_epoch(struct sr_view *view, struct sr_bytes key)
+{
+    struct sr_bytes prefix = sr_view_subject(view, key);
+    return prefix.size > 0 ? sr_subject_info_of(view->store->subjects, prefix).erased : 0;
+}
+
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
                        struct sr_err *err)
 {

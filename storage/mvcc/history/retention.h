@@ -59,6 +59,8 @@ bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_int
 const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view);
 /* Returns the prefix of @key that is its subject. It is empty if there is none. */
 struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key);
+/* The epoch that the last erasure of the subject of @key started, or 0. */
+uint32_t sr_view_erased_epoch(struct sr_view *view, struct sr_bytes key);
 /* Sets @ret to the highest bound of the markers for @key or its subject up to @revision, or to -1.
  */
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,

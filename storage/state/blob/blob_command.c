@@ -6,6 +6,7 @@
 
 #include "proto/message.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
 
 #define UPLOAD_COST 9 /* three keys are read and written */
@@ -21,7 +22,7 @@ static int set_ttl(struct sr_change *change, const Strongroom__BlobUpload *uploa
 {
     uint8_t value[8];
     sr_put_u32(value, ttl);
-    sr_put_u32(value + 4, sr_blob_erased_epoch(change->view, sr_bytes_from(upload->key)));
+    sr_put_u32(value + 4, sr_view_erased_epoch(change->view, sr_bytes_from(upload->key)));
     return set_part(change, sr_blob_name(upload->id.data, SR_BLOB_UPLOAD, 0, 0),
                     (struct sr_bytes){value, sizeof(value)}, err);
 }

@@ -4,7 +4,7 @@
  * the values of its records, after the descriptor. The rest is under internal keys, in which the
  * blob's ID and the numbers are hexadecimal:
  *
- *    u ID                the upload: its TTL, or 0 once it is aborted, and sr_blob_erased_epoch,
+ *    u ID                the upload: its TTL, or 0 once it is aborted, and sr_view_erased_epoch,
  *                        as two u32. Each new chunk rewrites it, so its version counts them
  *    b ID a REVISION SUB a reference: the key of the record that was put at this position
  *    b ID c NUMBER       a chunk: nonce, AES-256-GCM of the data or of a smaller zstd frame, tag

@@ -7,7 +7,6 @@
 #include "proto/shared.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
-#include "storage/mvcc/store_internal.h"
 
 int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t revision,
                      struct sr_version *ret_version, struct sr_buf *value, struct sr_err *err)
@@ -22,12 +21,6 @@ int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t rev
     return value != NULL ? sr_view_value(view, key, ret_version, value, err) : SR_OK;
 }
 
-uint32_t sr_blob_erased_epoch(struct sr_view *view, struct sr_bytes key)
-{
-    struct sr_bytes prefix = sr_view_subject(view, key);
-    return prefix.size > 0 ? sr_subject_info_of(view->store->subjects, prefix).erased : 0;
-}
-
 int sr_blob_get_upload(struct sr_view *view, const uint8_t id[SR_BLOB_ID_BYTES],
                        struct sr_bytes key, struct sr_version *ret_version, uint32_t *ret_ttl,
                        struct sr_err *err)
@@ -35,7 +28,7 @@ int sr_blob_get_upload(struct sr_view *view, const uint8_t id[SR_BLOB_ID_BYTES],
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
     SR_TRY(sr_blob_get_part(view, sr_blob_name(id, SR_BLOB_UPLOAD, 0, 0), INT64_MAX, ret_version,
                             &value, err));
-    bool is_open = value.size == 8 && sr_blob_erased_epoch(view, key) <= sr_get_u32(value.data + 4);
+    bool is_open = value.size == 8 && sr_view_erased_epoch(view, key) <= sr_get_u32(value.data + 4);
     *ret_ttl = is_open ? sr_get_u32(value.data) : 0;
     return SR_OK;
 }

@@ -11,8 +11,6 @@
  * its value to @value unless that is NULL. */
 int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t revision,
                      struct sr_version *ret_version, struct sr_buf *value, struct sr_err *err);
-/* The epoch that the last erasure of the subject of @key started, or 0. */
-uint32_t sr_blob_erased_epoch(struct sr_view *view, struct sr_bytes key);
 /* Gets the newest version of the upload @id, and its TTL in seconds, which is 0 unless it is open.
  * An erasure of its @key ends it; an empty @key skips that check. */
 int sr_blob_get_upload(struct sr_view *view, const uint8_t id[SR_BLOB_ID_BYTES],
