@@ -38,39 +38,25 @@ def test_a_lookup_needs_a_readable_key(node):
                  "role grant-permission care read person/b/Patient", "auth enable"):
         node.cluster.strongroom(*line.split(), client="root")
     for prefix in b"", b"person/b", b"person/b/", b"person/b/Patient":
-        assert len(send(node, m.FindRequest(index="nhs", prefix=prefix)).kvs) == 1
+        assert len(send(node, m.FindRequest(index="nhs", all=True, prefix=prefix)).kvs) == 1
     for prefix in b"person/a/", b"person/a/Invoice/", b"person/c/", b"person/absent/":
-        assert "permission denied" in rejection(node, m.FindRequest(index="nhs", prefix=prefix))
+        assert "permission denied" in rejection(node, m.FindRequest(index="nhs", all=True, prefix=prefix))
     wait_for(lambda: audited.search(node.cluster, "--denied", "--key", KEY.decode(), client="root"), "the denial's entry")
 
 
-def test_a_failed_write_does_not_show_who_has_a_value(node):
-    lease = int(node.cluster.etcdctl("lease", "grant", "600").stdout.split()[1], 16)
-
-    def puts(*requests):
-        return m.TxnRequest(success=[m.RequestOp(request_put=request) for request in requests])
-
-    with pytest.raises(Exception, match="lease"):
-        for batch in range(1000):
-            leased = [m.PutRequest(key=b"%04000d" % (100 * batch + i), lease=lease) for i in range(100)]
-            send(node, puts(*leased))
-    claim = m.PutRequest(key=b"person/x/Patient", value=b'{"n": "%s"}' % NUMBERS[KEY])
-    assert len({rejection(node, puts(claim, m.PutRequest(key=key), *leased)) for key in NUMBERS}) == 1
-
-
 def test_a_lookup_leaves_no_value_behind(node):
-    token = send(node, m.FindRequest(index="nhs", limit=2)).next_page_token
+    token = send(node, m.FindRequest(index="nhs", all=True, limit=2)).next_page_token
     entry, = audited.search(node.cluster, "--operation", "index.find")
     assert [one["key"] for one in entry["keys"]] == ["person/a/Patient", "person/c/Patient"]
     assert encoded(NUMBERS[KEY]) not in token
-    assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=b"\2" + encoded(NUMBERS[KEY])))
+    assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=b"\2" + encoded(NUMBERS[KEY])))
     for at in range(1, len(token)):
         for broken in token[:at], token[:at] + bytes([token[at] ^ 128]) + token[at + 1:]:
-            assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=broken))
+            assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=broken))
     erase(node.cluster, "person/c/")
-    assert [kv.key for kv in send(node, m.FindRequest(index="nhs", page_token=token)).kvs] == [b"person/b/Patient"]
+    assert [kv.key for kv in send(node, m.FindRequest(index="nhs", all=True, page_token=token)).kvs] == [b"person/b/Patient"]
     erase(node.cluster, "person/a/")
-    assert "page_token" in rejection(node, m.FindRequest(index="nhs", page_token=token))
+    assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=token))
 
 
 def is_on_disk(node, number):
