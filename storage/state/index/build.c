@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "proto/message.h"
+#include "storage/audit/key_list.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/cluster/membership.h"
@@ -102,7 +103,14 @@ enum sr_api_error sr_index_create(struct sr_index_editor *editor,
     index->field = request->field;
     index->unique = request->unique;
     editor->list[editor->state->n_indexes++] = index;
-    return sr_index_is_valid(index) ? SR_API_NONE : SR_API_INDEX_INVALID;
+    if (!sr_index_is_valid(index)) {
+        return SR_API_INDEX_INVALID;
+    }
+    /* Its counts and duplicates reveal facts about its records, as a compare does. */
+    struct sr_bytes fixed = {(const uint8_t *)index->keys, strcspn(index->keys, "*")};
+    sr_audit_keys_add_prefix(&editor->store->apply_context->audit.description.keys,
+                             SR_AUDIT_COMPARE, fixed);
+    return SR_API_NONE;
 }
 
 static void enter_state(Strongroom__V1__IndexStatus *index,

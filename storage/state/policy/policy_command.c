@@ -15,7 +15,6 @@
 #include "base/hex.h"
 #include "proto/command.h"
 #include "proto/subject.h"
-#include "storage/audit/key_list.h"
 #include "storage/policy/diff.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/backup/catalog.h"
@@ -592,18 +591,6 @@ static int apply_adoption(struct step *step, Strongroom__BackupAdopt adopt)
     return status;
 }
 
-/* The counts and the duplicates of an index reveal facts about its records, as a compare does. */
-static void create_index(struct step *step, const Strongroom__V1__IndexCreateRequest *request)
-{
-    struct sr_audit_description *description = name_entry(step, "index.create");
-    sr_audit_describe(description, &request->base);
-    step->error = sr_index_create(step->indexes, request);
-    if (step->error == SR_API_NONE) {
-        struct sr_bytes fixed = {(const uint8_t *)request->keys, strcspn(request->keys, "*")};
-        sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_COMPARE, fixed);
-    }
-}
-
 /* Duplicates that are written without a unique index stay, so dropping one waits. */
 static void drop_index(struct step *step, char *name)
 {
@@ -638,7 +625,8 @@ static int change_index(struct step *step, const Strongroom__V1__PolicyChange *c
 {
     size_t cost = SR_INDEX_STEP_COST / 64;
     if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CREATE_INDEX) {
-        create_index(step, change->create_index);
+        sr_audit_describe(name_entry(step, "index.create"), &change->create_index->base);
+        step->error = sr_index_create(step->indexes, change->create_index);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DROP_INDEX) {
         drop_index(step, change->drop_index->name);
     } else {
