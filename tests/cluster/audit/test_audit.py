@@ -204,7 +204,7 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
     assert node.stop() == 0
     audited.storage = {"disk_reserve_bytes": 1 << 40}
     node.administrators = ["app"]
-    configure([node], retention="1s")
+    configure([node])
     audited.start()
     wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
     with pytest.raises(grpc.RpcError, match="space exceeded"):
@@ -219,6 +219,7 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
     audited.etcdctl("del", "person/ann-smith")
     audited.etcdctl("compact", str(audited.revision()))
     assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
+    audited.apply_policy({"audit.retention": "1s"})
     wait_for(lambda: status(audited)["log"]["first"] > 1, "pruning")
 
 

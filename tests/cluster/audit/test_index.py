@@ -10,6 +10,7 @@ from harness import messages as m
 from harness.audit.cluster import INCOMPLETE, configure, flush, now, pad, pad_through, search, status
 from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
+from harness.encryption.rotation import wait_destroyed
 from harness.erasure.cluster import call
 from harness.faults.inject import give_clocks, set_clock
 from harness.library.interceptor import Interceptor
@@ -145,6 +146,7 @@ def test_a_key_rotation_rebuilds_the_index_of_each_member(tmp_path):
             cluster.put("person/1/a", "x")
             pad(cluster, 0.8)
         cluster.strongroom("key", "rotate", "data")
+        wait_destroyed(cluster)
         cluster.wait_ready()
         for node in cluster.nodes:
             assert len(search(cluster, "--key", "person/1/a", nodes=[node])) == 3

@@ -17,6 +17,7 @@ from harness.audit.cluster import configure, search
 from harness.auth.users import setup_users
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command, cli_json
+from harness.encryption.rotation import wait_destroyed
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import erase, records, restore_new_cluster, start_with_subjects, wait_complete
 
@@ -305,6 +306,7 @@ def test_a_blob_follows_its_new_subject_also_in_backups(deployment):
     wait_complete(web.node, 2)
     keys = f"person/1/a?revision={first}", "person/2/a", f"person/3/a?revision={revision}"
     cluster.strongroom("key", "rotate", "data")
+    wait_destroyed(cluster)
     cluster.wait_ready()
     assert list(map(web.get, keys)) == [404, DATA, 404]
     assert restore_new_cluster(deployment, "--at", str(revision)).returncode == 0

@@ -11,6 +11,7 @@ from harness import members
 from harness import messages as m
 from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.encryption.rotation import wait_destroyed
 from harness.erasure.cluster import call, erase, put, rejection, restore_new_cluster, send, start_with_subjects
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.investigator import Investigator
@@ -196,6 +197,7 @@ def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # no
     assert restore_new_cluster(deployment).returncode == 0
     node = deployment.start()
     cluster.strongroom("key", "rotate", "data", node.name)
+    wait_destroyed(cluster)
     cluster.wait_ready()
     joined = cluster.new_node("n4", "z4", tmp_path / "token")  # it needs a snapshot
     members.add(cluster, joined, "--token-file", tmp_path / "token")
