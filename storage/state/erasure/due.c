@@ -7,6 +7,7 @@
  */
 #include "storage/state/erasure/due.h"
 
+#include "base/check.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
@@ -117,6 +118,7 @@ static int advance(struct page *page, struct sr_err *err)
     SR_AUTO(sr_buf_wipe) struct sr_buf begin = {0};
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     sr_buf_append(&begin, page->next->data, page->next->size);
+    sr_check(begin.data != NULL);
     struct sr_interval keys = {sr_buf_bytes(&begin), SR_NO_END};
     struct sr_bytes subject = subject_of(page->policy, keys.begin);
     if (subject.size > 0) {
