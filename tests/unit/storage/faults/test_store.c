@@ -94,6 +94,11 @@ static void run_script_with_flush_faults(enum fault fault)
     }
     do {
         failures += flush_with_faults(&fixture, fault, script.count);
+        /* Compaction waits for the index buffer, which starts over after each restart. */
+        while (fixture.store->index_buffer.indexed < fixture.store->compaction.target) {
+            struct sr_err err = {0};
+            fixture_ok(sr_store_flush_part(fixture.store, true, 1, &err), &err);
+        }
     } while (sr_store_compaction_pending(fixture.store));
     assert_true(failures > script.count);
     assert_true(sr_store_has_space(fixture.store));
