@@ -135,15 +135,17 @@ class Sequence:
     def cancel(self):
         if self.watchers:
             number = self.random.choice(sorted(self.watchers))
+            self.sync([number])  # a cancellation may drop events that are not sent yet
             del self.watchers[number]
             for side in self.sides:
                 side.requests.put(rpc_pb2.WatchRequest(
                     cancel_request=rpc_pb2.WatchCancelRequest(watch_id=number)))
                 side.wait_canceled(number)
 
-    def sync(self):
-        """Waits until every watcher has received all of its events."""
-        for number, (key, sees_puts, start) in self.watchers.items():
+    def sync(self, numbers=None):
+        """Waits until these watchers, or all, have received their events."""
+        for number in numbers or self.watchers:
+            key, sees_puts, start = self.watchers[number]
             while self.revision < start:
                 self.put(b"other")
             self.put(key)
