@@ -233,7 +233,7 @@ enum sr_grpc_code {
     X(BLOB_NOT_FOUND, NOT_FOUND, "strongroom: blob not found")                                     \
     X(NOT_A_BLOB, INVALID_ARGUMENT, "strongroom: the record is not a blob")                        \
     X(UPLOAD_NOT_FOUND, NOT_FOUND,                                                                 \
-      "strongroom: the upload has ended or expired, or belongs to another user or key")            \
+      "strongroom: the upload is closed or expired, or belongs to another user or key")            \
     X(UPLOAD_INCOMPLETE, FAILED_PRECONDITION,                                                      \
       "strongroom: the chunks of the upload do not match its size")                                \
     X(UPLOAD_CONFLICT, FAILED_PRECONDITION,                                                        \

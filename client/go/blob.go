@@ -22,7 +22,7 @@ const chunkSize = 1 << 20
 var (
 	ErrNotFound      = errors.New("strongroom: blob not found")
 	ErrNotBlob       = errors.New("strongroom: the record is not a blob")
-	ErrUploadExpired = errors.New("strongroom: the upload has ended or expired, or belongs to another user or key")
+	ErrUploadExpired = errors.New("strongroom: the upload is closed or expired, or belongs to another user or key")
 )
 
 // IsBlob reports whether a record's value only describes a blob, which [Client.OpenBlob] reads.

@@ -61,7 +61,7 @@ func (c *Client) Hold(ctx context.Context, subject, reason string) error {
 	return clientv3.ContextError(ctx, err)
 }
 
-// ReleaseHold requests the end of a hold. It returns the ID of the pending action, or 0 if the hold has ended.
+// ReleaseHold requests the release of a hold. It returns the ID of the pending action, or 0 if the hold is released.
 func (c *Client) ReleaseHold(ctx context.Context, subject, reason string) (uint64, error) {
 	response, err := c.callWithKeys(ctx, methodReleaseHold, message{}.text(1, subject).text(2, reason))
 	return response.numbers[3], clientv3.ContextError(ctx, err)

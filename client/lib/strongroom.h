@@ -479,10 +479,10 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
 enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroom_bytes subject,
                                      const char *reason, const struct strongroom_options *options,
                                      const struct strongroom_result **ret);
-/* Requests the end of the hold, which waits for the grace period or a second administrator.
+/* Requests the release of the hold, which waits for the grace period or a second administrator.
  * STRONGROOM_REJECTED: there is no hold.
  * - Options: repeat.
- * - Result: number (the ID of the pending action; 0: the hold has ended), revision. */
+ * - Result: number (the ID of the pending action; 0: the hold is released), revision. */
 enum strongroom_code strongroom_hold_release(struct strongroom *client,
                                              struct strongroom_bytes subject, const char *reason,
                                              const struct strongroom_options *options,

@@ -11,7 +11,7 @@
 #define ROUND_MS         20
 #define PASS_INTERVAL_MS (UINT64_C(3600) * 1000)
 
-/* Returns whether the pass has ended. */
+/* Returns whether the pass is complete. */
 static bool step(struct sr_blob_task *task, struct sr_blob_scan *scan,
                  const struct sr_controller_loop_options *node)
 {

@@ -203,7 +203,7 @@ def test_uploads_are_checked_authorized_and_audited(web):
         caller.call("kv/put", "another user or key", key=other, blob=source)
         caller.blob("abort", key=other, upload=upload)
     first, again = (writer.call("kv/put", None, {"strongroom-request-id": "1" * 32}, key=key, blob=source) for _ in range(2))
-    writer.blob("write", "has ended", key=key, upload=upload, offset=2 * MIB, data=b"y")
+    writer.blob("write", "is closed", key=key, upload=upload, offset=2 * MIB, data=b"y")
     assert first == again and reader.get("care/a") == DATA[:MIB] + b"z"
     assert reader.get("secret") == reader.send("PUT", "blobs/care/a", DATA)[0] == 403
     writer.call("kv/put", "permission denied", key=key, blob={"copy": b"secret"})
@@ -320,7 +320,7 @@ def test_an_erasure_ends_the_uploads_of_its_subject(one_node):
     for key, upload in uploads.items():
         web.blob("write", key=key, upload=upload, data=b"x")
     erase(one_node, "person/1/")
-    for (key, upload), error in zip(uploads.items(), ("has ended", None)):
+    for (key, upload), error in zip(uploads.items(), ("is closed", None)):
         web.blob("write", error, key=key, upload=upload, data=b"x")
         web.call("kv/put", error, key=key, blob={"upload": upload, "size": 1})
     web.put("person/1/a", b"new")

@@ -345,5 +345,5 @@ class Client(SyncDriver):
 
     def release_hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
                            timeout: float | None = None) -> int:
-        """Requests the end of a hold. Returns the ID of the pending action, or 0 if the hold has ended."""
+        """Requests the release of a hold. Returns the ID of the pending action, or 0 if the hold is released."""
         return int(self._call(_native.HOLD_RELEASE, subject, reason, timeout=timeout, repeat=repeat))
