@@ -89,6 +89,7 @@ nav:
       - docs/architecture.md
       - Threat model: docs/security.md
       - docs/compliance.md
+      - docs/reference/evidence.md
       - docs/etcd-compatibility.md
       - Compatibility policy: docs/compatibility.md
       - Benchmarks: docs/benchmarks.md

@@ -6,6 +6,7 @@ import json
 import posixpath
 import re
 import shutil
+import subprocess
 import urllib.parse
 
 import pytest
@@ -184,3 +185,29 @@ def test_the_build_rejects_broken_links_and_unlisted_pages(tmp_path):
         "README.md: broken link #d: README.md has no such heading",
         "README.md: broken link docs/e.c: docs/e.c does not exist",
         "README.md: broken link docs/b.md#generated: docs/b.md has no such heading"]
+
+
+def test_the_evidence_page_has_every_cited_test(site):
+    evidence = reference(site, "evidence")
+    assert_complete(re.findall(r'::(\w+)"', (ROOT / "docs/evidence.toml").read_text()), evidence.text, 200)
+    assert "padding_is_bounded" in evidence.entries["Sizes are padded"]
+
+
+def test_the_lint_rejects_incomplete_evidence(tmp_path):
+    for name, text in {
+        "tests/test_a.py": "def test_one():\n",
+        "docs/security.md": "- **It holds,** always.\n- **Untested.**\n- A limit.\n",
+        "docs/compliance.md": "- **Empty:** see `test_one`.\n",
+        "docs/evidence.toml": 'security.it-holds = ["test_a.py::test_one", "test_a.py::test_two", "test_b.py"]\n'
+                              'security.removed = ["test_a.py"]\ncompliance.empty = []\n',
+    }.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    done = subprocess.run([ROOT / "tests/lint/cited-tests", tmp_path], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and done.stderr.splitlines() == [
+        "docs/evidence.toml: tests/test_a.py::test_two does not exist",
+        "docs/evidence.toml: tests/test_b.py does not exist",
+        "docs/security.md: the promise untested has no tests in docs/evidence.toml",
+        "docs/compliance.md: the promise empty has no tests in docs/evidence.toml",
+        "docs/compliance.md: move test_one to docs/evidence.toml",
+        "docs/evidence.toml: docs/security.md has no promise removed"]
