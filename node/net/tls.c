@@ -17,8 +17,8 @@
 
 /* Maximum number of intermediate certificates between the peer's leaf and the CA. */
 #define VERIFY_DEPTH_MAX 3
-/* All supported machines have hardware AES. AES-128 is preferred because it is faster. */
-#define CIPHER_SUITES      "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"
+/* Data in transit has the same protection as data at rest. */
+#define CIPHER_SUITES      "TLS_AES_256_GCM_SHA384"
 #define SESSION_LIFETIME_S 600
 
 /* Whether the protocols include "http/1.1", which needs no ALPN. */

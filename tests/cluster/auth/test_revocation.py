@@ -304,12 +304,12 @@ def test_tls_status_reports_the_loaded_files(node):
     assert crl.is_signature_valid(ca.public_key())
     assert [port.name for port in ports] == ["client", "peer", "admin"]
     for port in ports:
-        assert port.versions == ["TLSv1.3"] and port.suites == ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384"]
+        assert port.versions == ["TLSv1.3"] and port.suites == ["TLS_AES_256_GCM_SHA384"]
         assert [(one.subject, int(one.serial, 16), one.sha256) for one in (*port.chain, *port.cas)] == [
             (one.subject.rfc4514_string(), one.serial_number, one.fingerprint(SHA256()).hex()) for one in (own, ca)]
         assert [(one.number, one.revoked, one.sha256) for one in port.revocation_lists] == [
             ("04", 2, crl.fingerprint(SHA256()).hex())]
-    for suite in (*ports[2].suites, "TLS_CHACHA20_POLY1305_SHA256"):  # the admin port accepts exactly the reported suites
+    for suite in (*ports[2].suites, "TLS_AES_128_GCM_SHA256", "TLS_CHACHA20_POLY1305_SHA256"):  # only those are accepted
         shown = subprocess.run(["openssl", "s_client", "-connect", ports[2].listen, "-ciphersuites", suite],
                                input="", capture_output=True, text=True, check=False).stdout
         assert (f"Cipher is {suite}" in shown) == (suite in ports[2].suites)
