@@ -62,7 +62,7 @@ class Machine:
     def run(self, script, user="root", **variables):
         return sh("cd ~ || cd /\n" + script, [
             "nsenter", "-a", "-t", self.init, "setpriv", "--reuid", user, "--regid", user, "--init-groups",
-            "--reset-env", "env", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
+            "--reset-env", "env", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
             *(f"{key}={value}" for key, value in variables.items())])
 
     def log(self):

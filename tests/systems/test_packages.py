@@ -91,6 +91,7 @@ def test_sandbox_credential_and_journal(site):
     node.run(f"mv {KEY} key; strongroom key generate master --out {KEY}; ! systemctl start strongroom; mv key {KEY}")
     node.run("systemctl reset-failed; systemctl restart strongroom; journalctl --sync")
     assert "failed to lock" not in node.run("journalctl -t strongroomd")
+    assert node.unit("MemorySwapMax") == "0"
     grave = node.run("journalctl -t strongroomd -p crit")
     assert "failed to start" in grave and "level=info" not in grave
 
@@ -408,3 +409,21 @@ def test_remove_and_purge_keep_records_and_key(site):
     node.run("apt-get install -y /opt/strongroom_*.deb; systemctl start strongroom")
     assert "penicillin" in node.run("strongroom get ada", **CLIENT)
     site.operator.run(f"apt-get purge -y strongroom; test ! -e {DATA}; test ! -e /etc/strongroom")
+
+
+def test_a_new_cluster_from_the_tarball(site):
+    """Replaces the packages, and installs with --no-start, as the disaster runbook does."""
+    as_service = "\n".join(line for line in commands_in("packages") if line.startswith(("ln ", "useradd ", "install ", "cp ")))
+    site.operator.run("rm -r records\n" + re.search("strongroom cluster init .*", blocks("install")[0])[0])
+    for node in site.nodes:
+        sh(f"tar -xf dist/strongroom-*-linux-x86_64.tar.gz -C {node.root}/opt")
+        node.run(f"""apt-get purge -y --autoremove strongroom; userdel strongroom
+                     rm -rf {DATA} /etc/strongroom /etc/systemd/system/strongroom.service.d
+                     cd /opt/strongroom-*-linux-x86_64; {as_service}""")
+        site.operator.run(f"scp -r records/install.sh records/{node.name} {node.name}.example:")
+        node.run(f"sh install.sh {node.name} --no-start; test -z \"$(ls {DATA})\"")
+        assert (node.unit("UnitFileState"), node.unit("ActiveState")) == ("enabled", "inactive")
+        node.run("systemctl start strongroom")
+        assert "/opt/strongroom-" in node.run(f"readlink /proc/{node.unit('MainPID')}/exe")
+    assert "penicillin" in site.operator.run("""cp records/operator/{ca.crt,root.*} /srv; strongroom member wait n1
+                                                strongroom put ada penicillin; strongroom get ada""", **CLIENT)

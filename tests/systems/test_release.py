@@ -60,6 +60,18 @@ def test_the_tour(suite, tmp_path):
     assert "All checks passed" in debian(suite, tmp_path).run("deploy/quickstart tour")
 
 
+def test_the_tarball_has_post_quantum_cryptography(tmp_path):
+    system = debian("trixie", tmp_path)
+    sh(f"chroot {tmp_path} sh -c 'apt-get -qq update; apt-get -qq install --no-install-recommends openssl'")
+    output = system.run("""
+        deploy/quickstart --dir /tmp/hybrid --nodes 1; cd /tmp/hybrid; cat recovery.pub
+        for address in $(grep -o 'listen: .*' n1/strongroom.yaml | tr -d \\" | cut -d' ' -f2); do
+            openssl s_client -connect $address -alpn h2,strongroom-peer </dev/null 2>&1 || true
+        done""")
+    assert "strongroom-recovery-public-2 " in output
+    assert output.count("Negotiated TLS1.3 group: X25519MLKEM768") == 2, output  # the client port and the peer port
+
+
 def test_a_node_re_executes_itself_when_it_is_sealed(debian_11):
     output = debian_11.run("""
         deploy/quickstart --dir /tmp/sealed --nodes 1 --plain; eval "$(deploy/quickstart env --dir /tmp/sealed)"
@@ -92,7 +104,7 @@ def test_arm64_under_qemu(tmp_path):
 
 def test_the_library(tmp_path):
     """On a system with a compiler, but without the development packages."""
-    system = debian("bookworm", tmp_path)
+    system = debian("trixie", tmp_path)
     sh(f"chroot {tmp_path} sh -c 'apt-get -qq update; apt-get -qq install --no-install-recommends gcc libc6-dev pkgconf'")
     (system.home / "app.c").write_text(blocks_of(ROOT / "docs/client.md", "c")[0])
     assert "penicillin" in system.run("""
@@ -142,6 +154,6 @@ def test_the_checksums_and_the_sbom_cover_every_file():
 def test_a_second_build_gives_the_same_tarball():
     name = f"strongroom-{VERSION}-linux-x86_64"
     roots = os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-roots")
-    sh(f"""export CCACHE_DISABLE=1; deploy/packages/build bookworm
-           deploy/packages/enter bookworm 'deploy/packages/tarball x86_64-linux-gnu {name}'
-           cmp dist/{name}.tar.gz {roots}/bookworm.build/build/{name}.tar.gz""", env=USER)
+    sh(f"""export CCACHE_DISABLE=1; deploy/packages/build trixie
+           deploy/packages/enter trixie 'deploy/packages/tarball x86_64-linux-gnu {name}'
+           cmp dist/{name}.tar.gz {roots}/trixie.build/build/{name}.tar.gz""", env=USER)
