@@ -109,7 +109,9 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
     }
     const struct sr_config *config = &generation->merged.config;
     SR_TRY(sr_port_tls_load(config, prepared->bundles, err));
-    return sr_backup_manager_prepare(node->backups, config, &prepared->backups, err);
+    int status = sr_backup_manager_prepare(node->backups, config, &prepared->backups, err);
+    /* No change of the file can add an algorithm that the policy needs. */
+    return status == SR_CRYPTO && node->are_backups_rejected ? SR_OK : status;
 }
 
 static const struct sr_config *install(struct sr_node *node, struct generation *generation)
@@ -146,7 +148,8 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
 {
     bool renewed[SR_PORT_COUNT] = {false};
     SR_TRY(sr_certificates_replace(node->certificates, prepared->bundles, renewed, err));
-    bool switches_backups = sr_settings_have(applied, "backup") || node->are_backups_rejected;
+    bool switches_backups = prepared->backups != NULL &&
+                            (sr_settings_have(applied, "backup") || node->are_backups_rejected);
     if (applied->count > 0 || switches_backups) {
         (void)install(node, prepared->generation);
         configure(node, prepared->generation);

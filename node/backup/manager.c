@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/backup/restore_test/restore_tests.h"
+#include "node/config/backup.h"
 #include "proto/command.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
@@ -140,6 +141,7 @@ static int open_both(struct sr_backup_manager *manager, const struct sr_config *
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .env = env,
     };
+    SR_TRY(sr_config_check_algorithms(config->backup, err));
     SR_TRY(sr_backup_scheduler_open(&scheduler, &setup->scheduler, err));
     return sr_restore_tests_open(&tests, &setup->tests, err);
 }

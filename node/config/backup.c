@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "storage/encryption/algorithms.h"
+#include "storage/encryption/archive_key.h"
 
 static void add_access(struct sr_config_target *target, const struct sr_config_target *access)
 {
@@ -125,4 +127,28 @@ int sr_config_open_subject_keys(const struct sr_config_backup *backup,
         sr_target_config_for_url(sr_config_target_of(backup, from), from->subject_keys_url);
     return sr_target_open(&config, ret, err) == SR_OK ? SR_OK
                                                       : sr_err_prefix(err, "subject_keys_url");
+}
+
+int sr_config_check_algorithms(const struct sr_config_backup *backup, struct sr_err *err)
+{
+    if (backup == NULL) {
+        return SR_OK;
+    }
+    SR_TRY(sr_algorithms_check(SR_ALGORITHMS_BACKUP, err));
+    for (unsigned i = 0; i < backup->recovery_keys_count; i++) {
+        struct sr_recovery_public key;
+        const char *text = backup->recovery_keys[i];
+        SR_TRY(sr_recovery_public_parse(text, strlen(text), &key, err));
+        if (key.is_hybrid) {
+            SR_TRY(sr_mlkem_check(err));
+        }
+    }
+    for (unsigned i = 0; i < backup->targets_count; i++) {
+        const char *keys_url = backup->targets[i].subject_keys_url;
+        if (strncmp(backup->targets[i].url, "s3:", 3) == 0 ||
+            (keys_url != NULL && strncmp(keys_url, "s3:", 3) == 0)) {
+            SR_TRY(sr_algorithms_check(SR_ALGORITHMS_S3, err));
+        }
+    }
+    return SR_OK;
 }

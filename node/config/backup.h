@@ -26,4 +26,8 @@ int sr_config_open_subject_keys(const struct sr_config_backup *backup,
                                 const struct sr_config_target *from, struct sr_target **ret,
                                 struct sr_err *err);
 
+/* Checks that OpenSSL provides the algorithms that @backup needs; it may be NULL. The result
+ * differs between nodes, so apply must not depend on it. Any thread. Errors: SR_CRYPTO. */
+int sr_config_check_algorithms(const struct sr_config_backup *backup, struct sr_err *err);
+
 #endif

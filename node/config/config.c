@@ -74,19 +74,6 @@ static void derive_ids(struct sr_config *config)
 
 /* ---- Loading ---- */
 
-static int check_backup_algorithms(const struct sr_config_backup *backup, struct sr_err *err)
-{
-    SR_TRY(sr_algorithms_check(SR_ALGORITHMS_BACKUP, err));
-    for (unsigned i = 0; i < backup->targets_count; i++) {
-        const char *keys_url = backup->targets[i].subject_keys_url;
-        if (strncmp(backup->targets[i].url, "s3:", 3) == 0 ||
-            (keys_url != NULL && strncmp(keys_url, "s3:", 3) == 0)) {
-            SR_TRY(sr_algorithms_check(SR_ALGORITHMS_S3, err));
-        }
-    }
-    return SR_OK;
-}
-
 /* Rejects a field that @schema does not have, if it has another name or belongs in the other file.
  */
 static int check_misplaced(const struct sr_config_source *source,
@@ -186,9 +173,7 @@ static int load_source(const struct sr_config_source *source, const char *policy
     SR_TRY(fill(source, policy_path, config, err));
     derive_ids(config);
     SR_TRY(sr_config_validate(source, config, err));
-    if (config->backup != NULL) {
-        SR_TRY(check_backup_algorithms(config->backup, err));
-    }
+    SR_TRY(sr_config_check_algorithms(config->backup, err));
     *ret = SR_TAKE(config);
     return SR_OK;
 }

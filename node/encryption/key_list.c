@@ -138,6 +138,7 @@ void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config 
         if (sr_recovery_public_parse(text, strlen(text), &key, &err) == SR_OK) {
             (void)snprintf(keys[i].fingerprint, sizeof(keys[i].fingerprint), "%016" PRIx64,
                            sr_get_u64(key.id));
+            keys[i].algorithm = key.is_hybrid ? SR_RECOVERY_HYBRID : SR_RECOVERY_X25519;
         }
     }
     pthread_mutex_lock(&rotation->mutex);

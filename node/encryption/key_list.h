@@ -28,7 +28,8 @@ struct sr_key_info {
     uint32_t id;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     const char *source;
-    const char *state; /* NULL: active */
+    const char *algorithm; /* of a recovery key; otherwise NULL */
+    const char *state;     /* NULL: active */
     uint64_t created_ms;
     uint64_t uses;
     uint64_t due_ms;

@@ -8,6 +8,8 @@
  *    'R' recovery key  public key 32, box 48 key = HKDF(X25519(ephemeral, recovery key),
  *                                                       ephemeral || recovery public key,
  *                                                       label || digest)
+ *    'H' hybrid key    the same, followed by an ML-KEM-768 ciphertext. Its secret follows that of
+ *                      X25519 in the input of HKDF (NIST SP 800-56C rev. 2, section 2).
  *
  * digest is the SHA-256 of the archive's context, which binds a wrapped key to its archive. box is
  * the archive key encrypted with AES-256-GCM and the nonce (10, 0) of storage/encryption/aead.h; it
@@ -27,14 +29,25 @@
 
 #define WRAPPING_KEY_LABEL    "strongroom archive key 1"
 #define RECOVERY_LABEL        "strongroom recovery 1"
+#define HYBRID_LABEL          "strongroom recovery 2"
 #define WRAPPING_KEY_ID_LABEL "strongroom archive kek id"
 
-enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
+enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R', FOR_HYBRID = 'H' };
 
 #define HEAD_BYTES        (1 + SR_KEY_ID_BYTES)
 #define SALT_BYTES        32 /* or the ephemeral public key */
 #define WRAPPED_KEY_BYTES (SR_KEY_BYTES + SR_AEAD_TAG_BYTES)
 #define ENTRY_BYTES       (HEAD_BYTES + SALT_BYTES + WRAPPED_KEY_BYTES)
+
+static uint8_t kind_for(const struct sr_recovery_public *key)
+{
+    return key->is_hybrid ? FOR_HYBRID : FOR_RECOVERY;
+}
+
+static size_t entry_size(uint8_t kind)
+{
+    return ENTRY_BYTES + (kind == FOR_HYBRID ? SR_MLKEM_CIPHERTEXT_BYTES : 0);
+}
 
 /* ---- The backup secret ---- */
 
@@ -106,20 +119,25 @@ static int cluster_key(const struct sr_backup_secret *secret, const uint8_t salt
                    ret_key, err);
 }
 
-/* The key that wraps between @own_private and @other. One of the two is ephemeral. */
-static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t other[SR_KEY_BYTES],
-                        const uint8_t ephemeral[SALT_BYTES], const uint8_t recovery[SR_KEY_BYTES],
-                        struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
+/* The secrets that the writer of an archive shares with the holder of a recovery key. */
+struct shared {
+    uint8_t x25519[SR_CURVE_KEY_BYTES];
+    uint8_t mlkem[SR_MLKEM_SHARED_BYTES]; /* only for a hybrid key */
+};
+
+/* The key that wraps for @recovery. */
+static int recovery_key(const struct shared *shared, const uint8_t ephemeral[SALT_BYTES],
+                        const struct sr_recovery_public *recovery, struct sr_bytes context,
+                        uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
-    uint8_t shared[SR_CURVE_KEY_BYTES];
-    SR_AUTO_WIPE(shared);
+    struct sr_bytes secret = {(const uint8_t *)shared,
+                              recovery->is_hybrid ? sizeof(*shared) : sizeof(shared->x25519)};
     uint8_t both[2 * SR_CURVE_KEY_BYTES];
     struct info info;
-    SR_TRY(make_info(&info, RECOVERY_LABEL, context, err));
-    SR_TRY(sr_x25519(own_private, other, shared, err));
+    SR_TRY(make_info(&info, recovery->is_hybrid ? HYBRID_LABEL : RECOVERY_LABEL, context, err));
     memcpy(both, ephemeral, SR_CURVE_KEY_BYTES);
-    memcpy(both + SR_CURVE_KEY_BYTES, recovery, SR_CURVE_KEY_BYTES);
-    return sr_hkdf((struct sr_bytes){shared, sizeof(shared)}, (struct sr_bytes){both, sizeof(both)},
+    memcpy(both + SR_CURVE_KEY_BYTES, recovery->x25519, SR_CURVE_KEY_BYTES);
+    return sr_hkdf(secret, (struct sr_bytes){both, sizeof(both)},
                    (struct sr_bytes){info.bytes, info.size}, ret_key, err);
 }
 
@@ -149,18 +167,25 @@ static int wrap_cluster(const struct sr_backup_secret *secret,
 
 static int wrap_recovery(const struct sr_recovery_public *recovery,
                          const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
-                         uint8_t entry[ENTRY_BYTES], struct sr_err *err)
+                         struct sr_buf *wrapped, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     SR_AUTO_WIPE(key);
+    struct shared shared;
+    SR_AUTO_WIPE(shared);
     uint8_t own[SR_CURVE_KEY_BYTES];
     SR_AUTO_WIPE(own);
+    uint8_t *entry = sr_buf_extend(wrapped, entry_size(kind_for(recovery)));
     uint8_t *ephemeral = entry + HEAD_BYTES;
-    entry[0] = FOR_RECOVERY;
+    entry[0] = kind_for(recovery);
     memcpy(entry + 1, recovery->id, SR_KEY_ID_BYTES);
     sr_random_bytes(own, sizeof(own));
     SR_TRY(sr_x25519_public(own, ephemeral, err));
-    SR_TRY(recovery_key(own, recovery->x25519, ephemeral, recovery->x25519, context, key, err));
+    SR_TRY(sr_x25519(own, recovery->x25519, shared.x25519, err));
+    if (recovery->is_hybrid) {
+        SR_TRY(sr_mlkem_encapsulate(recovery->mlkem, entry + ENTRY_BYTES, shared.mlkem, err));
+    }
+    SR_TRY(recovery_key(&shared, ephemeral, recovery, context, key, err));
     return encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
                        ephemeral + SALT_BYTES, err);
 }
@@ -180,8 +205,7 @@ static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_by
                               sr_buf_extend(wrapped, ENTRY_BYTES), err);
     }
     for (size_t i = 0; status == SR_OK && i < keyring->recovery_count; i++) {
-        status = wrap_recovery(&keyring->recovery[i], archive_key, context,
-                               sr_buf_extend(wrapped, ENTRY_BYTES), err);
+        status = wrap_recovery(&keyring->recovery[i], archive_key, context, wrapped, err);
     }
     if (status != SR_OK) {
         wrapped->size = before;
@@ -191,6 +215,20 @@ static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_by
 }
 
 /* ---- Unwrapping ---- */
+
+static int recovery_entry_key(const struct sr_recovery_private *own, const uint8_t *entry,
+                              struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES],
+                              struct sr_err *err)
+{
+    struct shared shared;
+    SR_AUTO_WIPE(shared);
+    const uint8_t *ephemeral = entry + HEAD_BYTES;
+    SR_TRY(sr_x25519(own->x25519, ephemeral, shared.x25519, err));
+    if (own->public_half.is_hybrid) {
+        SR_TRY(sr_mlkem_decapsulate(own->mlkem_seed, entry + ENTRY_BYTES, shared.mlkem, err));
+    }
+    return recovery_key(&shared, ephemeral, &own->public_half, context, ret_key, err);
+}
 
 /* Derives the key that decrypts @entry. *ret_found reports whether @keyring has a matching key. */
 static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *entry,
@@ -205,10 +243,9 @@ static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *en
         memcmp(id, keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES) == 0) {
         return cluster_key(keyring->secret, salt, context, ret_key, err);
     }
-    if (entry[0] == FOR_RECOVERY && own != NULL &&
+    if (own != NULL && entry[0] == kind_for(&own->public_half) &&
         memcmp(id, own->public_half.id, SR_KEY_ID_BYTES) == 0) {
-        int status =
-            recovery_key(own->x25519, salt, salt, own->public_half.x25519, context, ret_key, err);
+        int status = recovery_entry_key(own, entry, context, ret_key, err);
         return status == SR_KEY ? sr_err_set(err, SR_CORRUPT, "an ephemeral key is corrupt")
                                 : status;
     }
@@ -235,7 +272,7 @@ static void list_entries(struct sr_bytes wrapped, char *text, size_t size)
 {
     size_t used = 0;
     text[0] = 0;
-    for (size_t at = 0; at < wrapped.size && used < size; at += ENTRY_BYTES) {
+    for (size_t at = 0; at < wrapped.size && used < size; at += entry_size(wrapped.data[at])) {
         int n = snprintf(text + used, size - used, "%s%s %016llx", at == 0 ? "" : ", ",
                          wrapped.data[at] == FOR_CLUSTER ? "wrapping key" : "recovery key",
                          (unsigned long long)sr_get_u64(wrapped.data + at + 1));
@@ -263,15 +300,16 @@ static int no_matching_key(const struct sr_archive_keyring *keyring, struct sr_b
 
 static int check_entries(struct sr_bytes wrapped, struct sr_err *err)
 {
-    if (wrapped.size == 0 || wrapped.size % ENTRY_BYTES != 0 ||
-        wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "invalid size of the wrapped keys: %zu bytes",
-                          wrapped.size);
-    }
-    for (size_t at = 0; at < wrapped.size; at += ENTRY_BYTES) {
-        if (wrapped.data[at] != FOR_CLUSTER && wrapped.data[at] != FOR_RECOVERY) {
+    size_t at = 0;
+    for (; at < wrapped.size; at += entry_size(wrapped.data[at])) {
+        uint8_t kind = wrapped.data[at];
+        if (kind != FOR_CLUSTER && kind != FOR_RECOVERY && kind != FOR_HYBRID) {
             return sr_err_set(err, SR_CORRUPT, "unknown key wrapping type");
         }
+    }
+    if (at == 0 || at != wrapped.size || at > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "invalid size of the wrapped keys: %zu bytes",
+                          wrapped.size);
     }
     return SR_OK;
 }
@@ -281,7 +319,7 @@ static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
 {
     const struct sr_archive_keyring *keyring = arg;
     SR_TRY(check_entries(wrapped, err));
-    for (size_t at = 0; at < wrapped.size; at += ENTRY_BYTES) {
+    for (size_t at = 0; at < wrapped.size; at += entry_size(wrapped.data[at])) {
         uint8_t key[SR_KEY_BYTES];
         bool found = false;
         SR_TRY(entry_key(keyring, wrapped.data + at, context, key, &found, err));

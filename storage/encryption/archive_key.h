@@ -5,13 +5,14 @@
  *   backup secret   one per cluster, replicated: an Ed25519 seed, which signs manifests and
  *                   restore test results, and the wrapping key, which wraps archive keys
  *   recovery key    held by operators and kept off the nodes. Its private half can restore without
- *                   any node. Its public half is in the nodes' configuration.
+ *                   any node. Its public half is in the policy.
  *   archive key     one per archive, random; wrapped with the wrapping key and for each recovery
  *                   key
  *
  * A recovery key is 32 random bytes, its root. Two keys are derived from it: an X25519 key, for
  * which archive keys are wrapped, and an Ed25519 key, which signs restore test results on a machine
- * that has no other key. See docs/formats/manifest.md for the formats.
+ * that has no other key. A hybrid recovery key also has an ML-KEM-768 key, so that an attacker
+ * must break both algorithms. See docs/formats/manifest.md for the formats.
  *
  * All functions are thread-safe. Objects with secrets are in secret memory. Errors never contain
  * secrets.
@@ -26,6 +27,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "storage/encryption/keyring.h"
+#include "storage/encryption/mlkem.h"
 
 #define SR_SIGNING_BYTES       32 /* size of an Ed25519 seed and of a public key */
 #define SR_KEY_ID_BYTES        8
@@ -66,21 +68,28 @@ bool sr_is_fingerprint(const char *text);
 
 #define SR_RECOVERY_KEYS_MAX 8
 
+/* The algorithms, as the API names them. */
+#define SR_RECOVERY_X25519 "X25519"
+#define SR_RECOVERY_HYBRID "X25519+ML-KEM-768"
+
 struct sr_recovery_public {
     uint8_t x25519[32];
     uint8_t signing_key[SR_SIGNING_BYTES]; /* the Ed25519 key that verifies restore test results */
-    uint8_t id[SR_KEY_ID_BYTES];           /* of the two keys together */
+    uint8_t mlkem[SR_MLKEM_PUBLIC_BYTES];  /* zeros unless it is hybrid */
+    uint8_t id[SR_KEY_ID_BYTES];           /* of all these keys together */
+    bool is_hybrid;
 };
 
 struct sr_recovery_private {
     uint8_t root[32];
     uint8_t x25519[32];
     uint8_t signing_seed[SR_SIGNING_BYTES];
+    uint8_t mlkem_seed[SR_MLKEM_SEED_BYTES];
     struct sr_recovery_public public_half;
 };
 
 /* Release them with sr_recovery_private_free. SR_CRYPTO. */
-int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err);
+int sr_recovery_generate(bool is_hybrid, struct sr_recovery_private **ret, struct sr_err *err);
 void sr_recovery_private_free(struct sr_recovery_private *key); /* wipes; NULL is fine */
 
 /* Computes an order-independent ID of the set @keys. Errors: SR_CRYPTO. */
@@ -88,15 +97,17 @@ int sr_recovery_keys_id(const struct sr_recovery_public *keys, size_t count,
                         uint8_t ret[SR_KEY_ID_BYTES], struct sr_err *err);
 
 /* A key's text form is one line without a newline: "strongroom-recovery-public-1 BASE64" or
- * "strongroom-recovery-private-1 BASE64". A checksum detects transcription errors. */
-#define SR_RECOVERY_TEXT_CHARS_MAX 160
+ * "strongroom-recovery-private-1 BASE64", with 2 in place of 1 for a hybrid key. A checksum detects
+ * transcription errors. */
+#define SR_RECOVERY_TEXT_CHARS_MAX 1728
 void sr_recovery_public_format(const struct sr_recovery_public *key,
                                char ret_text[SR_RECOVERY_TEXT_CHARS_MAX]);
 /* Formats @key as text. The caller wipes @ret_text. */
 void sr_recovery_private_format(const struct sr_recovery_private *key,
                                 char ret_text[SR_RECOVERY_TEXT_CHARS_MAX]);
 /* Parse a key, ignoring surrounding whitespace. SR_KEY describes the problem, such as @text being
- * the other half of the key. The error never contains any of the text. */
+ * the other half of the key. The error never contains any of the text. SR_CRYPTO: a private key is
+ * hybrid, and OpenSSL lacks ML-KEM. A public key parses alike on every node. */
 int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_public *ret,
                              struct sr_err *err);
 int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_private **ret,
@@ -104,7 +115,7 @@ int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_
 
 /* Read a recovery key from a file that holds its text form on one line; lines that start with # are
  * comments. A private key file must be accessible only to its owner. Errors name the file:
- * SR_NOT_FOUND, SR_KEY, SR_IO. */
+ * SR_NOT_FOUND, SR_KEY, SR_IO, SR_CRYPTO. */
 int sr_recovery_public_read(const char *path, struct sr_recovery_public *ret, struct sr_err *err);
 int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret,
                              struct sr_err *err);

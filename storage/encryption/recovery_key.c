@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Derives a recovery key's two key pairs from 32 random bytes, and converts keys to and from text:
+ * Derives a recovery key's key pairs from 32 random bytes, and converts keys to and from text:
  *
  *    private   BASE64(root 32, checksum 4)
- *    public    BASE64(X25519 32, Ed25519 32, checksum 4)
+ *    public    BASE64(X25519 32, Ed25519 32, ML-KEM-768 1184 if it is hybrid, checksum 4)
  *
  * The checksum is a truncated SHA-256 of the line's first word and the key bytes. It detects a typo
  * immediately, instead of when the key fails to decrypt a backup.
@@ -26,18 +26,27 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/hkdf.h"
 
-#define PUBLIC_WORD    "strongroom-recovery-public-1"
-#define PRIVATE_WORD   "strongroom-recovery-private-1"
-#define X25519_LABEL   "strongroom recovery x25519"
-#define SIGNING_LABEL  "strongroom recovery proof"
-#define ID_LABEL       "strongroom recovery key id"
+#define PUBLIC_STEM           "strongroom-recovery-public-"
+#define PRIVATE_STEM          "strongroom-recovery-private-"
+#define WORD(stem, is_hybrid) ((is_hybrid) ? stem "2" : stem "1")
 
-#define CHECKSUM_BYTES 4
-#define ROOT_BYTES     32
-#define PUBLIC_BYTES   (32 + SR_SIGNING_BYTES)
-#define BLOB_BYTES_MAX (PUBLIC_BYTES + CHECKSUM_BYTES)
-#define BASE64_MAX     ((BLOB_BYTES_MAX + 2) / 3 * 4)
-#define FILE_BYTES_MAX 4096
+#define MLKEM_D_LABEL         "strongroom recovery ml-kem d"
+#define MLKEM_Z_LABEL         "strongroom recovery ml-kem z"
+#define X25519_LABEL          "strongroom recovery x25519"
+#define SIGNING_LABEL         "strongroom recovery proof"
+#define ID_LABEL              "strongroom recovery key id"
+
+#define CHECKSUM_BYTES        4
+#define ROOT_BYTES            32
+#define CURVES_BYTES          (32 + SR_SIGNING_BYTES)
+#define HYBRID_BYTES          (CURVES_BYTES + SR_MLKEM_PUBLIC_BYTES)
+#define BLOB_BYTES_MAX        (HYBRID_BYTES + CHECKSUM_BYTES)
+#define BASE64_MAX            ((BLOB_BYTES_MAX + 2) / 3 * 4)
+#define FILE_BYTES_MAX        4096
+
+_Static_assert(offsetof(struct sr_recovery_public, id) == HYBRID_BYTES,
+               "the struct starts with the encoded keys");
+_Static_assert(sizeof(PRIVATE_STEM "2 ") + BASE64_MAX <= SR_RECOVERY_TEXT_CHARS_MAX, "a key fits");
 
 /* ---- Generation ---- */
 
@@ -54,13 +63,15 @@ static int labeled_sha256(const char *label, struct sr_bytes data, uint8_t ret[S
     return status;
 }
 
+static struct sr_bytes public_bytes(const struct sr_recovery_public *key)
+{
+    return (struct sr_bytes){(const uint8_t *)key, key->is_hybrid ? HYBRID_BYTES : CURVES_BYTES};
+}
+
 static int public_id(struct sr_recovery_public *key, struct sr_err *err)
 {
-    uint8_t both[PUBLIC_BYTES];
     uint8_t digest[SR_SHA256_BYTES];
-    memcpy(both, key->x25519, 32);
-    memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
-    SR_TRY(labeled_sha256(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err));
+    SR_TRY(labeled_sha256(ID_LABEL, public_bytes(key), digest, err));
     memcpy(key->id, digest, SR_KEY_ID_BYTES);
     return SR_OK;
 }
@@ -94,14 +105,21 @@ static int derive_halves(struct sr_recovery_private *key, struct sr_err *err)
     SR_TRY(sr_hkdf(root, none, sr_bytes_of(SIGNING_LABEL), key->signing_seed, err));
     SR_TRY(sr_x25519_public(key->x25519, key->public_half.x25519, err));
     SR_TRY(sr_ed25519_public(key->signing_seed, key->public_half.signing_key, err));
+    if (key->public_half.is_hybrid) {
+        SR_TRY(sr_hkdf(root, none, sr_bytes_of(MLKEM_D_LABEL), key->mlkem_seed, err));
+        SR_TRY(
+            sr_hkdf(root, none, sr_bytes_of(MLKEM_Z_LABEL), key->mlkem_seed + SR_KEY_BYTES, err));
+        SR_TRY(sr_mlkem_public(key->mlkem_seed, key->public_half.mlkem, err));
+    }
     return public_id(&key->public_half, err);
 }
 
-static int private_of(const uint8_t root[ROOT_BYTES], struct sr_recovery_private **ret,
-                      struct sr_err *err)
+static int private_of(const uint8_t root[ROOT_BYTES], bool is_hybrid,
+                      struct sr_recovery_private **ret, struct sr_err *err)
 {
     struct sr_recovery_private *key = sr_secret_alloc(sizeof(*key));
     memcpy(key->root, root, ROOT_BYTES);
+    key->public_half.is_hybrid = is_hybrid;
     int status = derive_halves(key, err);
     if (status != SR_OK) {
         sr_recovery_private_free(key);
@@ -111,12 +129,12 @@ static int private_of(const uint8_t root[ROOT_BYTES], struct sr_recovery_private
     return SR_OK;
 }
 
-int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err)
+int sr_recovery_generate(bool is_hybrid, struct sr_recovery_private **ret, struct sr_err *err)
 {
     uint8_t root[ROOT_BYTES];
     SR_AUTO_WIPE(root);
     sr_random_bytes(root, sizeof(root));
-    return private_of(root, ret, err);
+    return private_of(root, is_hybrid, ret, err);
 }
 
 void sr_recovery_private_free(struct sr_recovery_private *key)
@@ -145,16 +163,14 @@ static void format(const char *word, struct sr_bytes data,
 void sr_recovery_public_format(const struct sr_recovery_public *key,
                                char ret_text[SR_RECOVERY_TEXT_CHARS_MAX])
 {
-    uint8_t both[PUBLIC_BYTES];
-    memcpy(both, key->x25519, 32);
-    memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
-    format(PUBLIC_WORD, (struct sr_bytes){both, sizeof(both)}, ret_text);
+    format(WORD(PUBLIC_STEM, key->is_hybrid), public_bytes(key), ret_text);
 }
 
 void sr_recovery_private_format(const struct sr_recovery_private *key,
                                 char ret_text[SR_RECOVERY_TEXT_CHARS_MAX])
 {
-    format(PRIVATE_WORD, (struct sr_bytes){key->root, ROOT_BYTES}, ret_text);
+    format(WORD(PRIVATE_STEM, key->public_half.is_hybrid), (struct sr_bytes){key->root, ROOT_BYTES},
+           ret_text);
 }
 
 static struct sr_bytes trimmed(const char *text, size_t size)
@@ -220,16 +236,14 @@ int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_p
                              struct sr_err *err)
 {
     struct sr_bytes line = trimmed(text, size);
-    struct sr_recovery_public key;
-    uint8_t both[PUBLIC_BYTES];
-    if (begins_with(line, PRIVATE_WORD)) {
+    struct sr_recovery_public key = {.is_hybrid = begins_with(line, WORD(PUBLIC_STEM, true))};
+    if (begins_with(line, PRIVATE_STEM)) {
         return sr_err_set(err, SR_KEY,
                           "this is a private recovery key, which must be kept off the nodes: "
                           "configure the public key");
     }
-    SR_TRY(parse(PUBLIC_WORD, line, both, sizeof(both), err));
-    memcpy(key.x25519, both, 32);
-    memcpy(key.signing_key, both + 32, SR_SIGNING_BYTES);
+    SR_TRY(parse(WORD(PUBLIC_STEM, key.is_hybrid), line, (uint8_t *)&key, public_bytes(&key).size,
+                 err));
     SR_TRY(public_id(&key, err));
     *ret = key;
     return SR_OK;
@@ -241,13 +255,14 @@ int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_
     struct sr_bytes line = trimmed(text, size);
     uint8_t root[ROOT_BYTES];
     SR_AUTO_WIPE(root);
-    if (begins_with(line, PUBLIC_WORD)) {
+    if (begins_with(line, PUBLIC_STEM)) {
         return sr_err_set(err, SR_KEY,
                           "this is a public recovery key: decrypting a backup requires the private "
                           "key, which was printed once");
     }
-    SR_TRY(parse(PRIVATE_WORD, line, root, sizeof(root), err));
-    return private_of(root, ret, err);
+    bool is_hybrid = begins_with(line, WORD(PRIVATE_STEM, true));
+    SR_TRY(parse(WORD(PRIVATE_STEM, is_hybrid), line, root, sizeof(root), err));
+    return private_of(root, is_hybrid, ret, err);
 }
 
 /* ---- Files ---- */

@@ -11,6 +11,7 @@
 #include "client/cli/erasure/hold.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/erasure.pb-c.h"
+#include "storage/encryption/archive_key.h"
 
 typedef void key_row(struct report *report, json_t *rows, const char *member,
                      const Strongroom__V1__Key *key);
@@ -33,10 +34,17 @@ static void add_decryption_key(struct report *report, json_t *rows, const char *
 {
     bool is_master = strcmp(key->kind, "master") == 0;
     if (is_master || strcmp(key->kind, "recovery") == 0) {
-        report_add_row(rows, "{so ss so so so}", "member", report_json_text(member), "decrypts",
+        report_add_row(rows, "{so ss so so so so}", "member", report_json_text(member), "decrypts",
                        is_master ? "its disk" : "its backups", "key", report_json_text(key->kind),
                        "fingerprint", report_json_text(key->fingerprint), "source",
-                       report_json_text(key->source));
+                       report_json_text(key->source), "algorithm",
+                       report_json_text(is_master ? "AES-256" : key->algorithm));
+    }
+    if (strcmp(key->algorithm, SR_RECOVERY_X25519) == 0) {
+        report_add_finding(report, REPORT_NOTE,
+                           "The backups of %s are encrypted for a recovery key that is not hybrid "
+                           "(%s). A future quantum computer could decrypt a copy of them.",
+                           member, key->fingerprint);
     }
     bool is_command = is_master && strcmp(key->source, "encryption.master_key.command") == 0;
     if (is_command && report->key_service != NULL) {

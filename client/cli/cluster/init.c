@@ -10,6 +10,7 @@
 #include "base/duration.h"
 #include "client/cli/cluster/init_files.h"
 #include "client/cli/core/command.h"
+#include "client/cli/encryption/keygen.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/text.h"
 #include "proto/member.h"
@@ -152,6 +153,7 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
     *plan = (struct plan){
         .name = option_text(ctx, "--name", ""),
         .out = option_text(ctx, "--out", NULL),
+        .no_hybrid = option_is_set(ctx, "--no-hybrid"),
         .ipv6 = option_is_set(ctx, "--ipv6"),
         .service = option_text(ctx, "--service", NULL),
         .backup = option_text(ctx, "--backup", NULL),
@@ -272,6 +274,7 @@ const struct command init_commands[] = {
                 OPTION("--endpoint URL", "its S3 endpoint, if it is not AWS"),
                 OPTION("--credentials FILE",
                        "a file like ~/.aws/credentials; each node gets its default profile"),
+                KEYGEN_NO_HYBRID_OPTION,
                 OPTION("--audit-days N",
                        "keep audit entries for N days (default: as --retention-years, but at least "
                        "six years)",

@@ -45,8 +45,10 @@ static const char installer[] =
     "set -eu\n"
     "test -f \"$1/master.key\" || { echo \"$1/master.key is missing\" >&2; exit 1; }\n"
     "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
-    "apt-get update\n"
-    "apt-get install -y ./strongroom_*.deb\n"
+    "test -x /usr/local/sbin/strongroomd || { # unless the tarball is installed\n"
+    "    apt-get update\n"
+    "    apt-get install -y ./strongroom_*.deb\n"
+    "}\n"
     "target=$(sed -n 's|^ *url: \"*file://\\(/[^\"]*\\).*|\\1|p' \"$1/policy.yaml\" | sed "
     "'s/%/%%/g')\n"
     "test -z \"$target\" || { # the unit makes other directories read-only\n"
@@ -355,7 +357,8 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
               certify("operator/failover", "failover", &ca, NULL, err) &&
               certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
               certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
-              keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&
+              keygen_recovery("operator/recovery.key", "operator/recovery.pub", plan->no_hybrid,
+                              err) == SR_OK &&
               write_policy(plan, err) &&
               sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
     for (size_t i = 0; ok && i < plan->count; i++) {

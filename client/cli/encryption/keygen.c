@@ -100,10 +100,10 @@ static void end_line(char *text)
     memcpy(text + strlen(text), "\n", 2);
 }
 
-static int make_texts(struct recovery_texts *texts, struct sr_err *err)
+static int make_texts(struct recovery_texts *texts, bool no_hybrid, struct sr_err *err)
 {
     struct sr_recovery_private *key = NULL;
-    SR_TRY(sr_recovery_generate(&key, err));
+    SR_TRY(sr_recovery_generate(!no_hybrid && sr_mlkem_check(NULL) == SR_OK, &key, err));
     sr_recovery_private_format(key, texts->private_key);
     sr_recovery_public_format(&key->public_half, texts->public_key);
     sr_recovery_private_free(key);
@@ -114,9 +114,10 @@ static int make_texts(struct recovery_texts *texts, struct sr_err *err)
 
 /* Writes the public key before it prints the private key, so that any printed key is usable. If
  * printing fails, removes the public key, because backups encrypted for it could never be read. */
-static int write_texts(const char *path, struct recovery_texts *texts, struct sr_err *err)
+static int write_texts(const char *path, bool no_hybrid, struct recovery_texts *texts,
+                       struct sr_err *err)
 {
-    SR_TRY(make_texts(texts, err));
+    SR_TRY(make_texts(texts, no_hybrid, err));
     SR_TRY(sr_newfile_write(path, 0444, texts->public_key, strlen(texts->public_key), err));
     int status = output_is_json() ? print_private_json(texts->private_key, err)
                                   : print_private(texts->private_key, err);
@@ -126,11 +127,12 @@ static int write_texts(const char *path, struct recovery_texts *texts, struct sr
     return status;
 }
 
-int keygen_recovery(const char *private_path, const char *public_path, struct sr_err *err)
+int keygen_recovery(const char *private_path, const char *public_path, bool no_hybrid,
+                    struct sr_err *err)
 {
     struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
     SR_AUTO_SECRET_FREE(texts, sizeof(*texts));
-    SR_TRY(make_texts(texts, err));
+    SR_TRY(make_texts(texts, no_hybrid, err));
     SR_TRY(
         sr_newfile_write(private_path, 0400, texts->private_key, strlen(texts->private_key), err));
     return sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key), err);
@@ -141,7 +143,7 @@ static int write_recovery(struct command_context *ctx)
     const char *path = option_text(ctx, "--out", "recovery.pub");
     struct sr_err err = {0};
     struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
-    int status = write_texts(path, texts, &err);
+    int status = write_texts(path, option_is_set(ctx, "--no-hybrid"), texts, &err);
     sr_secret_free(texts, sizeof(*texts));
     if (status != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", err.text);
@@ -168,6 +170,8 @@ const struct command keygen_commands[] = {
     COMMAND("key generate recovery", "", write_recovery, "generate a recovery key for backups",
             "Writes the public key to a new file, for backup.recovery_keys of the policy, and "
             "prints the private key once, without storing it. The private key decrypts the backups "
-            "without any node, and is the only way to read them once the cluster is lost.",
-            OPTIONS(OPTION("--out FILE", "the file to create (default: recovery.pub)"))),
+            "without any node, and is the only way to read them once the cluster is lost. With "
+            "OpenSSL 3.5 or later, the key is hybrid: X25519 with ML-KEM-768.",
+            OPTIONS(OPTION("--out FILE", "the file to create (default: recovery.pub)"),
+                    KEYGEN_NO_HYBRID_OPTION)),
     {0}};

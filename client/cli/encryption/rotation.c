@@ -62,11 +62,12 @@ static const Key *find_key(const Keys *keys, const char *kind, bool active)
 
 static json_t *key_json(const Keys *keys, const Key *key)
 {
-    return json_pack("{ss ss si ss ss ss sI sI sI si ss}", "node", keys->node, "kind", key->kind,
+    return json_pack("{ss ss si ss ss ss sI sI sI si ss ss}", "node", keys->node, "kind", key->kind,
                      "id", (int)key->id, "fingerprint", key->fingerprint, "source", key->source,
                      "state", key->state, "created_ms", (json_int_t)key->created_ms, "due_ms",
                      (json_int_t)key->due_ms, "uses", (json_int_t)key->uses, "percent",
-                     (int)key->percent, "blocked_reason", key->blocked_reason);
+                     (int)key->percent, "blocked_reason", key->blocked_reason, "algorithm",
+                     key->algorithm);
 }
 
 static void print_active_key(const Keys *keys, const char *kind)

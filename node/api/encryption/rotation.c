@@ -19,6 +19,7 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
     key->id = from->id;
     key->fingerprint = sr_unconst(from->fingerprint);
     key->source = sr_unconst(from->source);
+    key->algorithm = sr_unconst(from->algorithm);
     key->state = sr_unconst(from->state == NULL ? "active" : from->state);
     key->created_ms = from->created_ms;
     key->uses = from->uses;

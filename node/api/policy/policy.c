@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "node/config/backup.h"
 #include "node/config/config.h"
 #include "proto/command.h"
 #include "proto/message.h"
@@ -70,6 +71,9 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     Strongroom__V1__PolicyChange change =
         SR_POLICY_CHANGE(APPLY, apply, (Strongroom__V1__PolicyApplyRequest *)message);
     int status = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err);
+    if (status == SR_OK) {
+        status = sr_config_check_algorithms(policy.backup, &err);
+    }
     sr_policy_close(&policy);
     if (status == SR_OK) {
         api_policy_propose(api, call, change);

@@ -240,7 +240,7 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", backed_up.path / "x.pub"],
                           check=True, capture_output=True, text=True)
     other.touch(mode=0o600)
-    other.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group())
+    other.write_text(re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group())
     assert_rejected("is not encrypted for recovery key", key=other)
     assert_rejected("No such file", key=backed_up.path / "missing.key")
     assert_rejected("signed by", "--signed-by", "SHA256:" + "ab" * 32)

@@ -24,7 +24,7 @@ class RestoreTestCluster(BackupCluster):
         self.private = path / "elsewhere.key"
         self.private.touch(mode=0o600)
         self.private.write_text("".join(line + "\n" for line in made.stdout.splitlines()
-                                        if line.startswith("strongroom-recovery-private-1 ")))
+                                        if line.startswith("strongroom-recovery-private-")))
         self.section["recovery_keys"].append(public)
         self.work = path / "work"
         self.work.mkdir()
@@ -216,7 +216,7 @@ def test_a_test_that_cannot_run_records_no_result(make_cluster):
     (backups.work / "other.pub").unlink()
     own = backups.private.read_text()
     backups.private.write_text("".join(line + "\n" for line in made.stdout.splitlines()
-                                     if line.startswith("strongroom-recovery-private-1 ")))
+                                     if line.startswith("strongroom-recovery-private-")))
     wrong = backups.run_test(code=1).stderr  # the key is wrong, not the backup
     assert "cannot decrypt it" in wrong and "CANNOT BE RESTORED" not in wrong
     backups.private.write_text(own)

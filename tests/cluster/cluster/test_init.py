@@ -81,7 +81,7 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     assert (etc / "backup.credentials").read_text() == keys
     text = (etc / "strongroom.yaml").read_text()
     assert all(part in text for part in ("[::]:2380", "[::1]:2380", "backup.credentials"))
-    assert all(part in (etc / "policy.yaml").read_text() for part in ("eu-west-3", "s3.example", "strongroom-recovery-public-1"))
+    assert all(part in (etc / "policy.yaml").read_text() for part in ("eu-west-3", "s3.example", "strongroom-recovery-public-"))
     text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib", str(tmp_path))
     (etc / "here").write_text(re.sub(r":23\d\d", lambda _: f":{free_port()}", text))
     subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)

@@ -96,7 +96,7 @@ def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
     key = one_node.dir / "private"
     key.touch(mode=0o600)
     key.write_text(next(line for line in made.stdout.splitlines()
-                        if line.startswith("strongroom-recovery-private-1 ")))
+                        if line.startswith("strongroom-recovery-private-")))
     # A target that never responds.
     with socket.create_server(("127.0.0.1", 0)) as server:
         with subprocess.Popen(

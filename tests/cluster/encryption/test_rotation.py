@@ -287,7 +287,7 @@ def test_a_restore_follows_backup_secret_rotations(one_node):
     target.mkdir()
     private.touch(mode=0o600)
     made = one_node.strongroom("key", "generate", "recovery", "--out", public).stdout
-    private.write_text(re.search("^strongroom-recovery-private-1 .*", made, re.M)[0])
+    private.write_text(re.search("^strongroom-recovery-private-.*", made, re.M)[0])
     node.backup = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms", "restore_test": {"enabled": "false"},
                    "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
     node.encryption = {"backup_secret.max_uses": 8, "backup_secret.max_age": "1d"}

@@ -222,7 +222,7 @@ def test_subject_keys_follow_a_new_recovery_key(deployment):
     cluster.close()
     made = cluster.strongroom("key", "generate", "recovery", "--out", deployment.path / "newer.pub")
     newer.touch(0o600)
-    newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
+    newer.write_text(re.search(r"strongroom-recovery-private-\d \S+", made.stdout)[0])
     node.backup["recovery_keys"] = [deployment.path / "newer.pub"]
     start_with_subjects(cluster)
     erase(cluster, "person/3/")

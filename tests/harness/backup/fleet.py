@@ -33,7 +33,7 @@ class Fleet:
         public = self.path / "recovery.pub"
         made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)
-        private = re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group()
+        private = re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group()
         self.recovery_key = self.secret("recovery.key", private + "\n")
         credentials = self.secret("credentials", f"[default]\naws_access_key_id = {ACCESS_KEY}\n"
                                                   f"aws_secret_access_key = {SECRET_KEY}\n")

@@ -47,7 +47,7 @@ class BackedUpCluster:
         public = path / "recovery.pub"
         made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)
-        private = re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group()
+        private = re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group()
         self.key.touch(mode=0o600)
         self.key.write_text(private + "\n")
         section = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms",

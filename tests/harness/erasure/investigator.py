@@ -5,10 +5,13 @@ subject keys are decrypted according to the documented formats, without the prod
 import base64
 import contextlib
 import ctypes
+import functools
 import hashlib
 import hmac
 import itertools
 import struct
+import subprocess
+import tempfile
 import subprocess
 
 from cryptography.exceptions import InvalidTag
@@ -39,6 +42,15 @@ def u32(data, at=0):
     return struct.unpack_from(">I", data, at)[0]
 
 
+@functools.cache
+def decapsulate(seed, ciphertext):
+    """Returns the shared secret of ML-KEM-768, which needs the openssl command of version 3.5 or later."""
+    with tempfile.NamedTemporaryFile() as key:
+        subprocess.run(["openssl", "genpkey", "-algorithm", "ML-KEM-768", "-pkeyopt", f"hexseed:{seed.hex()}"],
+                       stdout=key, check=True)
+        return subprocess.check_output(["openssl", "pkeyutl", "-decap", "-inkey", key.name], input=ciphertext)
+
+
 class Investigator:
     page_keys = set()  # shared by all searches, so a page is found even if its head is gone.
 
@@ -46,6 +58,7 @@ class Investigator:
         root = base64.b64decode(recovery_key.read_text().split()[1])[:32]
         self.private = X25519PrivateKey.from_private_bytes(
             search.hkdf(root, "strongroom recovery x25519"))
+        self.seed = b"".join(search.hkdf(root, f"strongroom recovery ml-kem {half}") for half in "dz")
         self.texts = []  # everything read or decrypted
         self.encrypted = set()  # (name, value) of records encrypted with a subject key
         self.keys = set()  # epoch keys and subject keys
@@ -55,8 +68,11 @@ class Investigator:
     def unwrap(self, entry, context):
         public = self.private.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
         shared = self.private.exchange(X25519PublicKey.from_public_bytes(entry[9:41]))
-        key = hmac.digest(hmac.digest(entry[9:41] + public, shared, "sha256"),
-                          b"strongroom recovery 1" + sha256(context) + b"\1", "sha256")
+        label = b"strongroom recovery 1"
+        if entry.startswith(b"H"):
+            label = b"strongroom recovery 2"
+            shared += decapsulate(self.seed, entry[89:89 + 1088])
+        key = hmac.digest(hmac.digest(entry[9:41] + public, shared, "sha256"), label + sha256(context) + b"\1", "sha256")
         return decrypt(key, 10, entry[41:89], entry[:9])
 
     def take_part(self, part):
@@ -87,7 +103,7 @@ class Investigator:
     def read_archive(self, file):
         """Reads an archive that has a single piece and is encrypted for the cluster and one recovery key."""
         end = 116 + u32(file, 112)
-        key = search.hkdf(self.unwrap(file[end - 89:end], file[:112]), "strongroom archive pieces",
+        key = search.hkdf(self.unwrap(file[116 + 89:end], file[:112]), "strongroom archive pieces",
                           file[80:112])
         frame = decrypt(key, 9, file[end + 4:], sha256(file[:end]) + bytes(8) + file[end:end + 4])
         out = ctypes.create_string_buffer(4 << 20)

@@ -5,6 +5,7 @@ target_compile_definitions(faults PRIVATE _GNU_SOURCE)
 add_library(lmdb_version MODULE lmdb_version.c)
 add_library(no_x25519 MODULE no_x25519.c)
 target_link_libraries(no_x25519 PRIVATE PkgConfig::openssl)
+add_library(no_mlkem MODULE no_mlkem.c)
 # Makes one replica's state diverge.
 add_executable(lose_entry lose_entry.c)
 target_link_libraries(lose_entry PRIVATE sr_datadir)

@@ -16,7 +16,7 @@ static void create_recovery_key(struct world *world)
 {
     struct backup *backup = &world->backup;
     threads_enter(world->members); /* for a key that depends only on the seed */
-    sr_check(sr_recovery_generate(&backup->key, NULL) == SR_OK);
+    sr_check(sr_recovery_generate(false, &backup->key, NULL) == SR_OK);
     threads_enter(NULL);
     backup->key_text = sr_alloc(SR_RECOVERY_TEXT_CHARS_MAX);
     sr_recovery_public_format(&backup->key->public_half, backup->key_text);

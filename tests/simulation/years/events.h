@@ -117,7 +117,7 @@ static inline void event_keys(struct years *years)
 {
     struct sr_err err = {0};
     sr_recovery_private_free(years->world->recovery);
-    fixture_ok(sr_recovery_generate(&years->world->recovery, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &years->world->recovery, &err), &err);
     for (unsigned number = 1; number <= 3; number++) {
         years_restart(years, number);
     }

@@ -133,10 +133,10 @@ static void test_recovery_key_has_a_public_and_a_private_half(void **state)
     struct sr_recovery_private *private_half = NULL;
     struct sr_recovery_public public_half;
     struct sr_err err = {0};
-    char file[512] = {0};
+    char file[SR_RECOVERY_TEXT_CHARS_MAX + 2] = {0};
     assert_int_equal(run("key generate recovery --out r.pub"), 0);
     assert_int_equal(mode_of("r.pub"), 0444);
-    char *line = strstr(output, "strongroom-recovery-private-1 ");
+    char *line = strstr(output, "strongroom-recovery-private-");
     assert_non_null(line);
     size_t size = strcspn(line, "\n");
     assert_int_equal(sr_recovery_private_parse(line, size, &private_half, &err), SR_OK);
@@ -144,7 +144,7 @@ static void test_recovery_key_has_a_public_and_a_private_half(void **state)
     assert_memory_equal(public_half.id, private_half->public_half.id, SR_KEY_ID_BYTES);
     sr_recovery_private_free(private_half);
     /* It is printed once, and is in no file. */
-    assert_null(strstr(line + size, "strongroom-recovery-private-1"));
+    assert_null(strstr(line + size, "strongroom-recovery-private-"));
     (void)read_file("r.pub", file, sizeof(file) - 1);
     char first[SR_RECOVERY_TEXT_CHARS_MAX + 1];
     assert_true(size < sizeof(first));
@@ -152,7 +152,7 @@ static void test_recovery_key_has_a_public_and_a_private_half(void **state)
     assert_null(strstr(file, first + strlen("strongroom-recovery-private-1 ")));
     assert_int_equal(run("key generate recovery"), 0);
     assert_int_equal(mode_of("recovery.pub"), 0444);
-    assert_non_null(strstr(output, "strongroom-recovery-private-1 "));
+    assert_non_null(strstr(output, "strongroom-recovery-private-"));
     assert_null(strstr(output, first)); /* another one */
 }
 
@@ -165,7 +165,7 @@ static void test_a_recovery_key_that_is_not_printed_is_not_kept(void **state)
     assert_int_equal(run("key generate recovery --out r.pub"), 0);
     assert_int_equal(run("key generate recovery --out r.pub"), 1);
     assert_non_null(strstr(output, "r.pub: already exists, and is not overwritten"));
-    assert_null(strstr(output, "strongroom-recovery-private-1"));
+    assert_null(strstr(output, "strongroom-recovery-private-"));
 }
 
 /* ---- cert ---- */

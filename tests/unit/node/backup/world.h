@@ -221,7 +221,7 @@ static inline struct world *world_open(uint64_t every_ms)
     world->config.retention.last = 100;
     world->config.retention.incremental_days = 35;
     world->leader = 1;
-    fixture_ok(sr_recovery_generate(&world->recovery, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &world->recovery, &err), &err);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
     uint8_t secret[SR_BACKUP_SECRET_BYTES];

@@ -54,7 +54,7 @@ static int setup(void **state)
     memset(&world, 0, sizeof(world));
     assert_ok(sr_backup_secret_generate(&world.secret, &err), &err);
     assert_ok(sr_backup_secret_generate(&world.other_secret, &err), &err);
-    assert_ok(sr_recovery_generate(&world.recovery, &err), &err);
+    assert_ok(sr_recovery_generate(false, &world.recovery, &err), &err);
     world.ring = (struct sr_archive_keyring){
         .secret = world.secret, .recovery = &world.recovery->public_half, .recovery_count = 1};
     memset(world.groups, 0x67, sizeof(world.groups));

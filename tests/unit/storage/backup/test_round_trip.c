@@ -47,7 +47,7 @@ static void make_full_backup(struct fixture *fixture, struct backup *backup)
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     struct sr_err err = {0};
     fixture_ok(sr_store_backup_secret(fixture->store, &backup->secret, &err), &err);
-    fixture_ok(sr_recovery_generate(&backup->recovery, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &backup->recovery, &err), &err);
     struct sr_archive_keyring ring = {
         .secret = backup->secret, .recovery = &backup->recovery->public_half, .recovery_count = 1};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
@@ -131,7 +131,7 @@ static void a_backup_round_trips(void **state)
     assert_memory_equal(manifest->body->state_hash.data, info.keyed_state, 32);
     /* Another recovery key does not. */
     struct sr_recovery_private *other = NULL;
-    fixture_ok(sr_recovery_generate(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &other, &err), &err);
     struct sr_archive_keyring ring = {.recovery_private = other};
     assert_int_equal(verify_with(&backup, &ring, &info, &err), SR_KEY);
     sr_recovery_private_free(other);

@@ -205,7 +205,7 @@ static void a_recovery_key_round_trips_through_text(void **state)
     struct sr_recovery_public public_half;
     char text[SR_RECOVERY_TEXT_CHARS_MAX + 8];
     struct sr_err err = {0};
-    assert_ok(sr_recovery_generate(&key, &err), &err);
+    assert_ok(sr_recovery_generate(false, &key, &err), &err);
     sr_recovery_private_format(key, text);
     assert_ok(sr_recovery_private_parse(text, strlen(text), &again, &err), &err);
     assert_memory_equal(key, again, sizeof(*key));
@@ -369,7 +369,7 @@ static int wrap_setup(void **state)
     memset(&world, 0, sizeof(world));
     assert_ok(sr_backup_secret_generate(&world.secret, &err), &err);
     for (int i = 0; i < 2; i++) {
-        assert_ok(sr_recovery_generate(&world.recovery[i], &err), &err);
+        assert_ok(sr_recovery_generate(false, &world.recovery[i], &err), &err);
         world.public_halves[i] = world.recovery[i]->public_half;
     }
     memset(world.archive_key, 0xd5, sizeof(world.archive_key));
@@ -448,7 +448,7 @@ static void other_keys_cannot_unwrap_the_key(void **state)
     char id[32];
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     assert_non_null(strstr(err.text, "no key is available: it is encrypted for wrapping key "));
-    assert_ok(sr_recovery_generate(&other, &err), &err);
+    assert_ok(sr_recovery_generate(false, &other, &err), &err);
     ring.recovery_private = other;
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     (void)snprintf(id, sizeof(id), "recovery key %016llx",

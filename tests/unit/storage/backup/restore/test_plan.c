@@ -633,7 +633,7 @@ static void test_the_recovery_key_is_checked(void **state)
     struct sr_recovery_private *other = NULL;
     struct sr_err err = {0};
     (void)state;
-    fixture_ok(sr_recovery_generate(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &other, &err), &err);
     fixture_ok(sr_plan_check_key(plan, &world->recovery->public_half, &err), &err);
     assert_int_equal(sr_plan_check_key(plan, &other->public_half, &err), SR_KEY);
     assert_non_null(strstr(err.text, "is not encrypted for recovery key"));

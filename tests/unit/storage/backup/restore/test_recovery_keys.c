@@ -16,7 +16,7 @@ static void new_key(struct world *world)
 {
     struct sr_err err = {0};
     sr_recovery_private_free(world->recovery);
-    fixture_ok(sr_recovery_generate(&world->recovery, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &world->recovery, &err), &err);
 }
 
 /* Restarts member @number with the new key while incremental backups continue. */

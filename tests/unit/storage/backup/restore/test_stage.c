@@ -139,7 +139,7 @@ static void test_wrong_keys_are_rejected(void **state)
     struct sr_err err = {0};
     struct staging staging;
     (void)state;
-    fixture_ok(sr_recovery_generate(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &other, &err), &err);
     fixture_ok(sr_backup_secret_generate(&secret, &err), &err);
     staging_open(&staging, world, &anything);
     staging.keys = (struct sr_archive_keyring){.recovery_private = other};

@@ -165,7 +165,7 @@ static void test_without_a_key(void **state)
     expect_good(remote);
     assert_int_equal(remote->verified.versions, 0);
     assert_int_equal(remote->verified.undecryptable, 0);
-    fixture_ok(sr_recovery_generate(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(false, &other, &err), &err);
     verify.key = other;
     run_verify_ok(remote, &verify);
     expect_good(remote);
