@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // This file binds a client to the first cluster that responds. Each later call names that cluster, and the nodes of
-// any other reject it (decision 0146).
+// any other reject it (decision 0115).
 
 package strongroom
 

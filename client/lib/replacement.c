@@ -6,7 +6,7 @@
  * mistaken for it. A surviving minority of the old cluster has no leader.
  *
  * A successor needs no such wait, because it lists the client's cluster as a predecessor (decision
- * 0123). The client leaves even a predecessor that still serves, since its writes will be lost.
+ * 0119). The client leaves even a predecessor that still serves, since its writes will be lost.
  *
  * Calls, streams, and caches remember the generation in which they began, and fail in a later one.
  * Following a successor keeps the generation.

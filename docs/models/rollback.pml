@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Raft with the rollback check of decision 0025 (node/consensus/core/rollback.c).
- * README.md lists the properties, the abstractions, and the options.
+ * README.md lists the properties and the abstractions.
  */
 
 /* ---- Bounds ---- */

@@ -8,7 +8,7 @@
  * in the meantime. Only then is the member informed, by rejecting its hello. A removed node
  * likewise does not stop before then.
  *
- * A membership sent by a peer is only a hint (decision 0040). It can add unknown members and update
+ * A membership sent by a peer is only a hint (decision 0027). It can add unknown members and update
  * the sender's own address, but cannot change other known members. This node accepts that it was
  * removed only if a majority of the other members report it.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Shrinks the database file on request. The copy that a data key rotation makes has no free pages,
- * so a defragmentation is that copy under the same key (decision 0088).
+ * so a defragmentation is that copy under the same key (decision 0064).
  *
  *   requested ─► compaction done ─► worth it? ─► copy ─► restart lock ─► response ─► restart
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides whether the store has space for puts, and for audited reads (decision 0088).
+ * Decides whether the store has space for puts, and for audited reads.
  *
  *   limit = the least of: the quota, the size of LMDB's map, and file + free disk - reserve
  *

@@ -81,16 +81,16 @@ def test_every_link_and_anchor_resolves_without_another_host(site):
             target = "index.html" if target == "." else target
             if url.netloc or target not in files or (url.fragment and url.fragment not in pages[target].ids):
                 broken.append(f"{name}: {link}")
-    assert len(pages) > 150 and broken == []
+    assert len(pages) > 80 and broken == []
 
 
 def test_every_document_is_in_the_navigation_and_the_search(site):
     documents = {re.sub(r"README$", "index", str(path.relative_to(ROOT).with_suffix(""))) + ".html"
                  for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"))}
     decisions = {f"docs/decisions/{link}" for link in Page(site / "docs/decisions/index.html").links}
-    assert_complete(documents, Page(site / "index.html").links | decisions, 150)
+    assert_complete(documents, Page(site / "index.html").links | decisions, 80)
     index = json.loads((site / "search/search_index.json").read_text())
-    assert_complete(documents, {entry["location"] for entry in index["docs"]}, 150)
+    assert_complete(documents, {entry["location"] for entry in index["docs"]}, 80)
 
 
 def test_the_links_of_the_packaged_documents_resolve(tmp_path):

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements `strongroom cluster switchover`. One call changes the desired roles, and the leader
- * moves the votes without this command, which only waits for the result (decision 0120).
+ * moves the votes without this command, which only waits for the result (decision 0118).
  */
 #include <string.h>
 

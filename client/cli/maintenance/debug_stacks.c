@@ -2,7 +2,7 @@
  *
  * Collects the stacks of a node, without arguments or variables. A child process with a time limit
  * pauses one thread at a time. PTRACE_SEIZE sends no SIGSTOP, so the thread resumes however that
- * child exits (decision 0059).
+ * child exits.
  */
 #include <elfutils/libdwfl.h>
 #include <errno.h>

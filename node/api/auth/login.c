@@ -6,7 +6,7 @@
  * caches a user's last successful login: a keyed hash of the password, and the token's number.
  * While that session is recent, the client gets the same token without Argon2 or a log entry.
  *
- * Every password that is compared counts toward the lockout (decision 0077). One that misses the
+ * Every password that is compared counts toward the lockout. One that misses the
  * cache counts immediately and evicts the entry, because its client need not wait for the hash. A
  * repeated wrong password does neither: clients keep sending the old password after a change.
  *

@@ -215,7 +215,7 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
 }
 
 /* A wrong peer address would cut a member off, and two would permanently cost a cluster of three
- * its quorum (decision 0033). So the safety rules must allow the member to stop, and it must
+ * its quorum (decision 0009). So the safety rules must allow the member to stop, and it must
  * respond to a probe at the new address. The call is then retried, and proposes the change. */
 
 /* True if the change will fail anyway, changes nothing, or affects an unstarted or sole member. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * etcd's Cluster service, and MoveLeader. A new member starts as a learner, and unless it was added
- * as one, is promoted once it has caught up. So it never weakens the quorum (decision 0010).
+ * as one, is promoted once it has caught up. So it never weakens the quorum (decision 0009).
  */
 #include <stdio.h>
 

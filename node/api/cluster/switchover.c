@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Validates and proposes a switchover (decision 0120). The response does not wait for the Raft
+ * Validates and proposes a switchover (decision 0118). The response does not wait for the Raft
  * configuration, which the leader changes afterward.
  *
  * A consistency check comes first, so that no standby with another state becomes a voter. The call

@@ -7,7 +7,7 @@
  * permissions. A denial at creation is final only after a read index.
  *
  * A stream cannot change its token, so the entire stream fails when the token expires, and the
- * client resumes on a new one (decision 0077). An open stream counts as a use of its token.
+ * client resumes on a new one (decision 0129). An open stream counts as a use of its token.
  */
 #include "node/api/watch/watch.h"
 
