@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Provides ML-KEM-768 (FIPS 203) from OpenSSL, as plain functions over bytes. Any thread may call
- * them. Each fails with SR_CRYPTO, and says why, if the OpenSSL library in use lacks the algorithm.
+ * them. Each fails with SR_CRYPTO if the OpenSSL library in use lacks the algorithm.
  */
 #ifndef SR_STORAGE_ENCRYPTION_MLKEM_H
 #define SR_STORAGE_ENCRYPTION_MLKEM_H

@@ -34,6 +34,13 @@ def test_the_image_is_small_and_needs_no_privilege(image, engine):
     assert engine.run("podman stop -t 60 dev >&2; podman wait dev") == "0"
 
 
+def test_the_image_has_post_quantum_cryptography(engine):
+    output = engine.run("""podman run --rm --network none $IMAGE strongroom dev -- sh -c '
+        strongroom key generate recovery --out /tmp/recovery.pub >/dev/null; cat /tmp/recovery.pub
+        curl -v --cacert $STRONGROOM_CACERT --cert $STRONGROOM_CERT --key $STRONGROOM_KEY $STRONGROOM_ENDPOINTS/version 2>&1'""")
+    assert "strongroom-recovery-public-2 " in output and "TLS_AES_256_GCM_SHA384 / X25519MLKEM768" in output
+
+
 def test_a_signal_ends_a_program_without_a_handler(engine):
     engine.run("podman run -d --name idle --network none $IMAGE sleep 1d")
     assert engine.run("podman stop -t 60 idle >&2; podman wait idle") == "143"

@@ -70,12 +70,11 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     struct sr_err err = {0};
     Strongroom__V1__PolicyChange change =
         SR_POLICY_CHANGE(APPLY, apply, (Strongroom__V1__PolicyApplyRequest *)message);
-    int status = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err);
-    if (status == SR_OK) {
-        status = sr_config_check_algorithms(policy.backup, &err);
-    }
+    bool is_valid = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy,
+                                     &err) == SR_OK &&
+                    sr_config_check_algorithms(policy.backup, &err) == SR_OK;
     sr_policy_close(&policy);
-    if (status == SR_OK) {
+    if (is_valid) {
         api_policy_propose(api, call, change);
     } else {
         char text[SR_ERR_TEXT_MAX + 16];
