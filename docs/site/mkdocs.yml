@@ -21,7 +21,7 @@ plugins: [search]
 nav:
   - Get started:
       - Overview: README.md
-      - Tutorial: docs/client.md
+      - docs/tutorial.md
       - Install a cluster: docs/operations/install.md
       - Migrate from etcd: docs/operations/from-etcd.md
       - Changelog: CHANGELOG.md
@@ -32,6 +32,7 @@ nav:
       - docs/api.md
       - Python: client/python/README.md
       - Go: client/go/README.md
+      - C: docs/client.md
       - Clients without certificates: docs/operations/without-certificates.md
       - Storage for kube-apiserver: docs/operations/kube-apiserver.md
   - Operators:

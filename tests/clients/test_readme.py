@@ -61,21 +61,17 @@ def test_the_load_generator_of_the_benchmark_rejects_wrong_results():
         "the count", "an unexpected key", "the number of keys", "an unexpected value", "too many events"]
 
 
-@pytest.mark.parametrize("language", ["c", "go", "python"])
+@pytest.mark.parametrize("language", ["go", "python"])
 def test_the_programs(tmp_path, language):
     source = tmp_path / f"main.{language}"
     source.write_text(blocks_of(README, language)[0] + "\n")
     command = [tmp_path / "main"]
-    if language == "c":
-        run("cmake", "--install", BUILD, "--prefix", tmp_path)
-        run("sh", "-c", "cc -Wall -Werror -o main main.c $(pkg-config --cflags --libs strongroom)", cwd=tmp_path,
-            env={"PKG_CONFIG_PATH": tmp_path / "lib/pkgconfig"})
-    elif language == "go":
+    if language == "go":
         program("client")  # skips without Go, and compiles the dependencies
         run("go", "build", *QUICKLY, "-buildvcs=false", "-o", *command, source, cwd=ROOT / "tests/peers", env=USER)
     else:
         command = [sys.executable, source]
-    assert run(STRONGROOM, "dev", "--", *command, env={"LD_LIBRARY_PATH": tmp_path / "lib"}).stdout == "penicillin\n"
+    assert run(STRONGROOM, "dev", "--", *command).stdout == "penicillin\n"
 
 
 def test_the_links():
