@@ -105,6 +105,7 @@ nav:
       - docs/reference/errors.md
       - docs/reference/limits.md
       - docs/reference/library.md
+      - docs/reference/benchmarks.md
       - Formats:
           - Archives: docs/formats/archive.md
           - Manifests: docs/formats/manifest.md

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Formats benchmark results as a Markdown table and an SVG chart.
+"""Formats benchmark results as a table in Markdown or CSV, and an SVG chart.
 
 The results map a row's name to {"about": text, "passes": {system: [pass]}, "failures": {system: text}}.
 """
 
+import csv
 import html
 import math
 import os
@@ -62,14 +63,14 @@ def cpu_cell(result, systems):
     return " / ".join(number(time / divisor) for time in times) + f" {unit}"
 
 
-def table(results, compared=(*PEERS, "before")):
+def table_cells(results, compared):
+    """Returns the descriptions of the runs, and the rows of cells, starting with the header."""
     others = [system for system in compared if any(system in each["passes"] for each in results.values())]
     systems = [*others, OURS]
     timed = [system for system in systems
              if any("cpu_us" in one for each in results.values() for one in each["passes"].get(system, []))]
     head = ["work", *systems, *(f"advantage over {other}" for other in others), f"CPU time: {' / '.join(timed)}"]
     lines = [head + ["CPU advantage over before"] * ("before" in others)]
-    lines.append(["---"] + ["--:"] * (len(lines[0]) - 1))
     for name in filter(results.get, ROWS):
         result = results[name]
         lines.append([f"{ROWS[name].title} (`{name}`)", *(figure_cell(name, result, system) for system in systems),
@@ -78,6 +79,12 @@ def table(results, compared=(*PEERS, "before")):
     lines = lines if timed else [cells[:len(head) - 1] for cells in lines]
     runs = dict.fromkeys(result["about"] for result in results.values())
     about = [run for run in runs if not any(other.endswith(", " + run) for other in runs)]  # some rows have no etcd
+    return about, lines
+
+
+def table(results, compared=(*PEERS, "before")):
+    about, lines = table_cells(results, compared)
+    lines.insert(1, ["---"] + ["--:"] * (len(lines[0]) - 1))
     return "\n".join([*about, "", *("| " + " | ".join(cells) + " |" for cells in lines)])
 
 
@@ -145,6 +152,18 @@ def replace(path, marker, text):
     return True
 
 
+def write_csv(path, results, compared):
+    """Replaces a table that the site renders, unless that would lose a row. Returns whether it did."""
+    old = path.read_text()
+    if missing := [name for name in ROWS if f"(`{name}`)" in old and name not in results]:
+        print(f"keeping {path.name}, because {len(missing)} of its rows have no result", file=sys.stderr)
+        return False
+    about, lines = table_cells(results, compared)
+    with path.open("w") as file:
+        csv.writer(file, lineterminator="\n").writerows([*([run] for run in about), *lines])
+    return True
+
+
 def write(results, root):
     page = root / "docs" / "benchmarks.md"
     records, scale, plain = {}, {}, {}
@@ -164,6 +183,6 @@ def write(results, root):
     elif records:
         print("keeping the figures for records, which need each row on both peers", file=sys.stderr)
     if scale:
-        replace(page, "scale", table(scale))
-    if plain and replace(page, "results", table(plain, ["etcd"])):
+        write_csv(page.with_name("benchmarks-scale.csv"), scale, [*PEERS, "before"])
+    if plain and write_csv(page.with_name("benchmarks-plain.csv"), plain, ["etcd"]):
         page.with_suffix(".svg").write_text(chart(plain))
