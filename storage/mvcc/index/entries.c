@@ -235,6 +235,20 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
     return SR_OK;
 }
 
+int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *ret,
+                    struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+    const struct sr_memtable_entry *recent = get_recent(view, name_list(key, &name));
+    if (recent != NULL) {
+        sr_buf_append(ret, recent->value, recent->version.value_size);
+        return SR_OK;
+    }
+    sr_lmdb_enter(&view->store->lmdb);
+    int status = get_stored(&view->decryptor, view->txn, sr_buf_bytes(&name), ret, &view->err);
+    return status == SR_OK ? SR_OK : sr_view_failed(view, err);
+}
+
 uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_entry_kind kind)
 {
     return atomic_load(&store->entries.counts[2 * (id - 1) + kind]);

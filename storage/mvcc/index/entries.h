@@ -47,6 +47,9 @@ void sr_entry_append_hash(struct sr_buf *out, struct sr_bytes data);
  * to 256 bytes. The caller ignores a result of another index. @ret is zeroed or reused. */
 int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
                     struct sr_entry *ret, struct sr_err *err);
+/* Fills the empty @ret with the list of the record @key. That of a deleted record may be stale. */
+int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *ret,
+                    struct sr_err *err);
 /* How many lists mark the index @id as INDEXED or SKIPPED, including unpublished ones. */
 uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_entry_kind kind);
 /* The time of the first erasure whose entries may remain in the pages of this database; 0: none. */

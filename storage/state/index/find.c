@@ -2,14 +2,22 @@
  *
  * Walks the matching numbers and strings of an index. A page ends only before a record that the
  * caller may read, and its token names the last one returned, so neither depends on other records.
+ *
+ * A page that skips many entries takes several views, and entries have no history. So each later
+ * step adds the entries that have appeared behind its position, which it finds through the events,
+ * and reads the page's entries again. Unlike a restart, this finishes even if a record keeps
+ * changing.
  */
 #include "storage/state/index/find.h"
+
+#include <stdlib.h>
 
 #include "proto/internal_key.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/events.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/index/build.h"
 #include "storage/state/index/extract.h"
@@ -17,17 +25,24 @@
 #include "storage/state/kv/revision.h"
 
 #define DEFAULT_LIMIT   100
+#define EVENT_WORK      ((size_t)4 * SR_READ_BATCH_KEYS)
 #define TOKEN_ENCRYPTED 3 /* the first byte, which is otherwise an sr_index_type */
 #define TOKEN_BYTES_MAX (SR_INDEX_ORDERED_BYTES + 2 * SR_ENTRY_HASH_BYTES + 2)
 
 enum { RESPONSE_KVS = 2, RESPONSE_TOKEN = 3 };
 
+/* The names from low up to, but not including, high. */
+struct span {
+    struct sr_buf low, high;
+};
+
 struct walk {
     struct sr_find *find;
     const struct sr_find_options *options;
     struct sr_view *view;
-    struct sr_work work;     /* for entries that are not returned */
-    struct sr_buf low, high; /* the names that are left; high is exclusive */
+    struct sr_work work;  /* for entries that are not returned */
+    struct span spans[2]; /* what the request selects of each type, in the order of the walk */
+    struct span left;     /* of the current one */
     size_t head_size;
     bool is_full;
 };
@@ -97,8 +112,8 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
     if (*ret == NULL || (*ret)->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
         return *ret == NULL ? SR_API_INDEX_NOT_FOUND : SR_API_INDEX_NOT_READY;
     }
-    return find->position.size > 0 || request->page_token.len == 0 ||
-                   read_token(view, *ret, sr_bytes_from(request->page_token), &find->position)
+    return find->start.size > 0 || request->page_token.len == 0 ||
+                   read_token(view, *ret, sr_bytes_from(request->page_token), &find->start)
                ? SR_API_NONE
                : SR_API_PAGE_TOKEN;
 }
@@ -123,12 +138,12 @@ static void pass(struct walk *walk, struct sr_bytes position)
         return;
     }
     if (walk->options->request->descending) {
-        if (sr_bytes_compare(position, tail_of(walk, &walk->high)) < 0) {
-            replace_tail(&walk->high, walk->head_size, position);
+        if (sr_bytes_compare(position, tail_of(walk, &walk->left.high)) < 0) {
+            replace_tail(&walk->left.high, walk->head_size, position);
         }
-    } else if (sr_bytes_compare(position, tail_of(walk, &walk->low)) >= 0) {
-        replace_tail(&walk->low, walk->head_size, position);
-        sr_buf_append_u8(&walk->low, 0);
+    } else if (sr_bytes_compare(position, tail_of(walk, &walk->left.low)) >= 0) {
+        replace_tail(&walk->left.low, walk->head_size, position);
+        sr_buf_append_u8(&walk->left.low, 0);
     }
 }
 
@@ -141,21 +156,60 @@ static bool append_bound(struct sr_buf *out, enum sr_index_type type, const char
     return true;
 }
 
-/* False: the request selects no value of @type. */
-static bool set_bounds(struct walk *walk, enum sr_index_type type)
+/* Leaves @span empty if the request selects no value of @type. */
+static void set_span(struct walk *walk, struct span *span, enum sr_index_type type)
 {
     const Strongroom__V1__FindRequest *request = walk->options->request;
-    walk->low.size = walk->head_size;
-    if (has_value(request) && !sr_index_append_value(&walk->low, type, request->value)) {
-        return false;
+    sr_buf_reserve(&span->low, UINT8_MAX);
+    sr_buf_reserve(&span->high, UINT8_MAX);
+    sr_index_append_head(&span->low, walk->options->index, sr_bytes_from(request->prefix));
+    walk->head_size = span->low.size;
+    if (has_value(request) && !sr_index_append_value(&span->low, type, request->value)) {
+        return;
     }
-    replace_tail(&walk->high, 0, sr_buf_bytes(&walk->low));
+    replace_tail(&span->high, 0, sr_buf_bytes(&span->low));
     if (has_value(request)) {
-        memset(sr_buf_extend(&walk->high, SR_ENTRY_HASH_BYTES + 1), 0xff, SR_ENTRY_HASH_BYTES + 1);
-        return true;
+        memset(sr_buf_extend(&span->high, SR_ENTRY_HASH_BYTES + 1), 0xff, SR_ENTRY_HASH_BYTES + 1);
+    } else if (!append_bound(&span->low, type, request->start, false) ||
+               !append_bound(&span->high, type, request->end, true)) {
+        sr_buf_clear(&span->high);
     }
-    return append_bound(&walk->low, type, request->start, false) &&
-           append_bound(&walk->high, type, request->end, true);
+}
+
+static bool span_has(const struct span *span, struct sr_bytes name)
+{
+    return sr_bytes_compare(name, sr_buf_bytes(&span->low)) >= 0 &&
+           sr_bytes_compare(name, sr_buf_bytes(&span->high)) < 0;
+}
+
+/* Whether the walk reaches @one after @other, or @other is empty. */
+static bool follows(const struct walk *walk, struct sr_bytes one, struct sr_bytes other)
+{
+    int order = sr_bytes_compare(one, other);
+    return other.size == 0 || (walk->options->request->descending ? order < 0 : order > 0);
+}
+
+/* Fills the empty @ret with the first name of the record @key that the request selects, if any. */
+static int first_name(const struct walk *walk, struct sr_bytes key, struct sr_buf *ret,
+                      struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
+    SR_TRY(sr_entries_list(walk->view, key, &list, err));
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    for (struct sr_bytes name; sr_entry_list_next(&reader, &name);) {
+        if ((span_has(&walk->spans[0], name) || span_has(&walk->spans[1], name)) &&
+            (ret->size == 0 || follows(walk, sr_buf_bytes(ret), name))) {
+            replace_tail(ret, 0, name);
+        }
+    }
+    return SR_OK;
+}
+
+static void add_name(struct sr_buf *list, const struct sr_buf *name)
+{
+    sr_buf_reserve_wiping(list, 1 + name->size);
+    sr_buf_append_u8(list, (uint8_t)name->size);
+    sr_buf_append(list, name->data, name->size);
 }
 
 static bool is_wanted(const struct walk *walk, struct sr_bytes key)
@@ -167,8 +221,9 @@ static bool is_wanted(const struct walk *walk, struct sr_bytes key)
            sr_view_hides(walk->view, key) == NULL;
 }
 
-static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err)
+static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr_err *err)
 {
+    struct sr_bytes key = sr_buf_bytes(&entry->key);
     const Strongroom__V1__FindRequest *request = walk->options->request;
     struct sr_find *find = walk->find;
     walk->is_full = find->count == (request->limit > 0 ? (size_t)request->limit : DEFAULT_LIMIT) ||
@@ -178,6 +233,7 @@ static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err
         size_t content = sr_response_begin(&find->body, SR_RESPONSE_BYTES(RESPONSE_TOKEN));
         append_token(walk->view, find);
         sr_response_end(&find->body, content);
+        replace_tail(&find->position, 0, sr_buf_bytes(&find->token)); /* in case a step follows */
         return SR_OK;
     }
     struct sr_version version;
@@ -189,7 +245,8 @@ static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err
     SR_TRY(status);
     find->count++;
     find->bytes += sr_response_key_value_size(key, &version, !request->keys_only);
-    replace_tail(&find->token, 0, sr_buf_bytes(&find->position));
+    add_name(&find->names, &entry->name);
+    replace_tail(&find->token, 0, tail_of(walk, &entry->name));
     replace_tail(&find->token_key, 0, key);
     sr_audit_keys_add(&find->keys, SR_AUDIT_READ, key, (struct sr_bytes){0});
     return walk->options->omits_body
@@ -198,37 +255,143 @@ static int add_record(struct walk *walk, struct sr_bytes key, struct sr_err *err
                                        key, &version, !request->keys_only, err);
 }
 
-static int walk_type(struct walk *walk, enum sr_index_type type, struct sr_err *err)
+/* Adds the record of @entry to the page, or skips it. A record appears only at its first name. */
+static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err *err)
 {
-    const Strongroom__V1__FindRequest *request = walk->options->request;
+    struct sr_bytes key = sr_buf_bytes(&entry->key);
+    SR_AUTO(sr_buf_wipe) struct sr_buf first = {0};
+    bool is_shown = !entry->is_stale && is_wanted(walk, key);
+    if (is_shown && strchr(walk->options->index->field, '*') != NULL) {
+        SR_TRY(first_name(walk, key, &first, err));
+    }
+    if (is_shown &&
+        (first.size == 0 || sr_bytes_equal(sr_buf_bytes(&first), sr_buf_bytes(&entry->name)))) {
+        return add_record(walk, entry, err);
+    }
+    sr_work_spend(&walk->work, sr_key_weight(key));
+    return SR_OK;
+}
+
+static int walk_span(struct walk *walk, const struct span *span, struct sr_err *err)
+{
+    bool descends = walk->options->request->descending;
     SR_AUTO(sr_entry_close) struct sr_entry entry = {0};
-    if (!set_bounds(walk, type)) {
+    if (span->high.size == 0) {
         return SR_OK;
     }
+    replace_tail(&walk->left.low, 0, sr_buf_bytes(&span->low));
+    replace_tail(&walk->left.high, 0, sr_buf_bytes(&span->high));
+    pass(walk, sr_buf_bytes(&walk->find->start));
     while (!walk->is_full && walk->work.left > 0) {
         pass(walk, sr_buf_bytes(&walk->find->position));
-        struct sr_bytes low = sr_buf_bytes(&walk->low);
-        struct sr_bytes high = sr_buf_bytes(&walk->high);
-        SR_TRY(sr_entries_seek(walk->view, request->descending ? high : low, request->descending,
-                               &entry, err));
-        if (sr_bytes_compare(sr_buf_bytes(&entry.name), low) < 0 ||
-            sr_bytes_compare(sr_buf_bytes(&entry.name), high) >= 0) {
+        SR_TRY(sr_entries_seek(walk->view,
+                               sr_buf_bytes(descends ? &walk->left.high : &walk->left.low),
+                               descends, &entry, err));
+        if (!span_has(&walk->left, sr_buf_bytes(&entry.name))) {
             return SR_OK;
         }
         replace_tail(&walk->find->position, 0, tail_of(walk, &entry.name));
-        if (entry.is_stale || !is_wanted(walk, sr_buf_bytes(&entry.key))) {
-            sr_work_spend(&walk->work, sr_key_weight(sr_buf_bytes(&entry.key)));
-        } else {
-            SR_TRY(add_record(walk, sr_buf_bytes(&entry.key), err));
-        }
+        SR_TRY(visit(walk, &entry, err));
     }
     return walk->is_full ? SR_OK : SR_AGAIN;
 }
 
+/* ---- Continuing in a later view ---- */
+
+static bool wants_event(const void *arg, struct sr_bytes key)
+{
+    const struct walk *walk = arg;
+    return is_wanted(walk, key) && sr_index_matches(walk->options->index, key);
+}
+
+/* Adds the names of changed records that the walk has passed. SR_AGAIN: there are more events. */
+static int add_changes(struct walk *walk, struct sr_err *err)
+{
+    struct sr_find *find = walk->find;
+    const struct sr_event_filter filter = {wants_event, walk};
+    struct sr_work work = {.left = EVENT_WORK};
+    SR_AUTO(sr_events_close) struct sr_events events = {0};
+    sr_events_open(&events, walk->view, find->revision, find->sub, &filter);
+    int status;
+    while ((status = sr_events_next(&events, &work, err)) == SR_OK) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+        SR_TRY(first_name(walk, events.key, &name, err));
+        if (name.size > 0 && follows(walk, tail_of(walk, &name), sr_buf_bytes(&find->start)) &&
+            !follows(walk, tail_of(walk, &name), sr_buf_bytes(&find->position))) {
+            add_name(&find->names, &name);
+        }
+    }
+    find->revision = events.revision;
+    find->sub = events.sub;
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+static int compare_names(const void *one, const void *other)
+{
+    return sr_bytes_compare(*(const struct sr_bytes *)one, *(const struct sr_bytes *)other);
+}
+
+/* Builds the page again from those of its names that still exist. */
+static int read_again(struct walk *walk, struct sr_err *err)
+{
+    struct sr_find *find = walk->find;
+    SR_AUTO(sr_buf_wipe) struct sr_buf list = SR_TAKE(find->names);
+    SR_AUTO(sr_buf_close) struct sr_buf array = {0};
+    SR_AUTO(sr_entry_close) struct sr_entry entry = {0};
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    for (struct sr_bytes name; sr_entry_list_next(&reader, &name);) {
+        sr_buf_append(&array, &name, sizeof(name));
+    }
+    struct sr_bytes *names = (void *)array.data;
+    size_t count = array.size / sizeof(*names);
+    if (count > 0) {
+        qsort(names, count, sizeof(*names), compare_names);
+    }
+    find->count = find->bytes = find->body.size = find->keys.size = find->token.size = 0;
+    for (size_t i = 0; i < count && !walk->is_full; i++) {
+        size_t at = walk->options->request->descending ? count - 1 - i : i;
+        if (at > 0 && sr_bytes_equal(names[at], names[at - 1])) {
+            continue;
+        }
+        SR_TRY(sr_entries_seek(walk->view, names[at], false, &entry, err));
+        if (sr_bytes_equal(sr_buf_bytes(&entry.name), names[at])) {
+            SR_TRY(visit(walk, &entry, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* Brings the page up to the revision of the view. SR_AGAIN: that takes another step. */
+static int catch_up(struct walk *walk, struct sr_err *err)
+{
+    struct sr_find *find = walk->find;
+    if (find->revision == 0 || !sr_events_are_available(walk->view, find->revision)) {
+        find->names.size = find->position.size = 0;
+        find->revision = sr_view_revision(walk->view) + 1;
+        find->sub = 0;
+        return read_again(walk, err);
+    }
+    if (find->revision > sr_view_revision(walk->view)) {
+        return SR_OK;
+    }
+    int status = add_changes(walk, err);
+    if (status == SR_OK || status == SR_AGAIN) {
+        SR_TRY(read_again(walk, err));
+    }
+    return status;
+}
+
+static void span_close(struct span *span)
+{
+    sr_buf_wipe(&span->low);
+    sr_buf_wipe(&span->high);
+}
+
 static void walk_close(struct walk *walk)
 {
-    sr_buf_wipe(&walk->low);
-    sr_buf_wipe(&walk->high);
+    span_close(&walk->spans[0]);
+    span_close(&walk->spans[1]);
+    span_close(&walk->left);
 }
 
 int sr_find_step(struct sr_find *find, const struct sr_find_options *options, struct sr_view *view,
@@ -238,12 +401,11 @@ int sr_find_step(struct sr_find *find, const struct sr_find_options *options, st
     struct walk walk = {
         .find = find, .options = options, .view = view, .work = {.left = SR_READ_BATCH_KEYS}};
     bool descends = options->request->descending;
-    sr_buf_reserve(&walk.low, UINT8_MAX);
-    sr_buf_reserve(&walk.high, UINT8_MAX);
-    sr_index_append_head(&walk.low, options->index, sr_bytes_from(options->request->prefix));
-    walk.head_size = walk.low.size;
-    SR_TRY(walk_type(&walk, descends ? SR_INDEX_STRING : SR_INDEX_NUMBER, err));
-    SR_TRY(walk_type(&walk, descends ? SR_INDEX_NUMBER : SR_INDEX_STRING, err));
+    set_span(&walk, &walk.spans[descends], SR_INDEX_NUMBER);
+    set_span(&walk, &walk.spans[!descends], SR_INDEX_STRING);
+    SR_TRY(catch_up(&walk, err));
+    SR_TRY(walk_span(&walk, &walk.spans[0], err));
+    SR_TRY(walk_span(&walk, &walk.spans[1], err));
     sr_audit_keys_sort(&find->keys); /* the order of the values would outlive an erasure */
     return SR_OK;
 }
@@ -252,6 +414,8 @@ void sr_find_close(struct sr_find *find)
 {
     sr_buf_wipe(&find->body);
     sr_buf_wipe(&find->keys);
+    sr_buf_wipe(&find->names);
+    sr_buf_wipe(&find->start);
     sr_buf_wipe(&find->position);
     sr_buf_wipe(&find->token);
     sr_buf_wipe(&find->token_key);

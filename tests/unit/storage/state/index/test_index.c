@@ -215,7 +215,7 @@ static void a_value_beyond_a_limit_is_rejected(void **state)
         applied(fixture, put_text(text("s%zu", i), skipped[i]));
         assert_int_equal(sr_entries_count(fixture->store, 1, SR_ENTRY_SKIPPED), i + 1);
     }
-    assert_string_equal(found(fixture, "", ""), "kk");
+    assert_string_equal(found(fixture, "", ""), "k");
 }
 
 static void definitions_are_validated(void **state)
@@ -329,6 +329,89 @@ static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
     }
 }
 
+static void a_record_is_found_at_its_first_matching_value(void **state)
+{
+    applied(*state, create("x", "*", "n[*]", false));
+    applied(*state, put(record("a", "[3,1,2]")));
+    applied(*state, put(record("b", "[5,4]")));
+    fixture_flush(*state);
+    applied(*state, put(record("c", "[6,\"7\",7]")));
+    assert_string_equal(found(*state, "", ""), "abc");
+    assert_string_equal(found(*state, "2", "5"), "ab");
+    assert_string_equal(found(*state, "7", NULL), "c");
+}
+
+static bool permits_subjects(void *arg, struct sr_bytes key)
+{
+    (void)arg;
+    return key.data[0] == 'p';
+}
+
+/* Moves, adds, and deletes records on both sides of the value 50. */
+static void change_subjects(struct fixture *fixture, uint64_t *seed)
+{
+    for (int i = 0; i < 3; i++) {
+        const char *key = text("p/%d/%d", i % 2, (int)(fixture_random(seed) % 3));
+        int number = (int)(fixture_random(seed) % 120);
+        (void)apply(fixture, number < 100 ? encrypted(fixture, put(record(key, text("%d", number))))
+                                          : del(delete_request(key, "")));
+    }
+}
+
+static void assert_page_is_current(const struct sr_find *find,
+                                   const struct sr_find_options *options, struct sr_view *view)
+{
+    SR_AUTO(sr_find_close) struct sr_find again = {0};
+    while (sr_find_step(&again, options, view, NULL) == SR_AGAIN) {
+    }
+    assert_int_equal(find->body.size, again.body.size); /* a token has a random nonce */
+    assert_int_equal(find->bytes, again.bytes);
+    assert_true(sr_bytes_equal(sr_buf_bytes(&find->keys), sr_buf_bytes(&again.keys)));
+    assert_true(sr_bytes_equal(sr_buf_bytes(&find->token), sr_buf_bytes(&again.token)));
+}
+
+static void a_page_of_several_steps_shows_one_state(void **state)
+{
+    struct fixture *fixture = *state;
+    uint64_t seed = 52;
+    applied(fixture, create("x", "*/", "n", false));
+    for (int i = 0; i < SR_READ_BATCH_KEYS + 10; i++) {
+        applied(fixture, put(record(text("other/%d", i), "50")));
+    }
+    for (int round = 0; round < 60; round++) {
+        SR_AUTO(sr_find_close) struct sr_find find = {0};
+        Strongroom__V1__FindRequest request = STRONGROOM__V1__FIND_REQUEST__INIT;
+        struct sr_find_options options = {.request = &request, .permits = permits_subjects};
+        request.index = sr_unconst("x");
+        request.start = sr_unconst("10");
+        request.descending = round % 2 != 0;
+        request.limit = round % 5;
+        for (int step = 0, status = SR_AGAIN; status != SR_OK; step++) {
+            assert_true(status == SR_AGAIN && step < 10); /* changes do not make it start over */
+            for (int i = 0; step == 1 && round % 20 == 0 && i < 5 * SR_READ_BATCH_KEYS; i++) {
+                applied(fixture, put_text("unrelated", ""));
+            }
+            change_subjects(fixture, &seed);
+            if (step == 1 && round % 3 == 0) {
+                (void)apply(fixture, round % 9 == 0 ? hide("p/0/") : cancel("p/0/"));
+            }
+            if (step == 1 && round % 7 == 1) {
+                (void)apply(fixture, compact(sr_store_revision(fixture->store)));
+            }
+            if (round % 7 < 2) {
+                fixture_flush(fixture);
+            }
+            SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+            assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
+            assert_int_equal(sr_find_prepare(&find, view, &request, &options.index), SR_API_NONE);
+            if ((status = sr_find_step(&find, &options, view, NULL)) == SR_OK) {
+                assert_page_is_current(&find, &options, view);
+            }
+        }
+        commands_reset();
+    }
+}
+
 static void a_flush_deletes_a_bounded_number_of_entries(void **state)
 {
     struct fixture *fixture = *state;
@@ -431,6 +514,8 @@ int main(void)
         TEST(a_hidden_subject_keeps_its_values_until_it_is_erased),
         TEST(a_build_fails_at_a_duplicate_and_a_unique_drop_waits),
         TEST(a_lookup_in_a_prefix_examines_no_other_entries),
+        TEST(a_record_is_found_at_its_first_matching_value),
+        TEST(a_page_of_several_steps_shows_one_state),
         TEST(a_flush_deletes_a_bounded_number_of_entries),
         TEST(indexes_equal_scans_after_random_changes),
     };
