@@ -437,7 +437,7 @@ void strongroom_blob_close(struct strongroom_blob *blob);
 
 /* Reads one page of the matching records that the caller may read, in the order of their indexed
  * values. Each page is linearizable, and may be shorter than the limit, or even empty. While `more`
- * is set, call it again with the result's page_token, which can show an indexed value.
+ * is set, call it again with the result's page_token, which outside a subject shows a value.
  * - Options: limit (default 100, at most 1,000), DESCENDING, KEYS_ONLY.
  * - Result: records, more, page_token, revision.
  * - Errors: NOT_FOUND if the index does not exist; REJECTED until it is built. */

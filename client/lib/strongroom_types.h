@@ -180,7 +180,8 @@ struct strongroom_blob_info {
     uint8_t digest[32];   /* the SHA-256 of the SHA-256 hashes of its chunks */
 };
 
-/* A lookup in an index. Values are UTF-8: "42" finds both the string and the number. */
+/* A lookup in an index. Values are UTF-8: "42" finds both the string and the number. It needs a
+ * value or a bound, so that a missing value is an error. The start "" selects all values. */
 struct strongroom_query {
     const char *index;
     const char *value;                  /* NULL: all values from start to end */

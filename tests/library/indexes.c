@@ -48,9 +48,10 @@ TEST(a_range_has_pages)
 TEST(invalid_arguments_are_rejected)
 {
     EXPECT(INVALID, find, db, NULL, NULL);
+    EXPECT(INVALID, find, db, QUERY(.value = NULL), NULL);
     EXPECT(INVALID, find, db, QUERY(.value = "1"), WITH(.revision = 1));
     EXPECT(INVALID, find, db, QUERY(.value = "1", .start = "1"), NULL);
-    EXPECT(NOT_FOUND, find, db, &(struct strongroom_query){.index = "other"}, NULL);
+    EXPECT(NOT_FOUND, find, db, &(struct strongroom_query){.index = "other", .start = ""}, NULL);
 }
 
 int main(void)

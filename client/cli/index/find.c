@@ -46,12 +46,12 @@ static int find_records(struct command_context *ctx)
 {
     struct strongroom_query query = {.index = ctx->args[0],
                                      .value = ctx->args[1],
-                                     .start = option_text(ctx, "--from", NULL),
-                                     .end = option_text(ctx, "--to", NULL),
+                                     .start = option_text(ctx, "--from", ""),
+                                     .end = option_text(ctx, "--to", ""),
                                      .prefix = strongroom_text(option_text(ctx, "--prefix", ""))};
-    bool is_range = query.start != NULL || query.end != NULL;
-    if ((query.value != NULL) + (ctx->file != NULL) + is_range > 1) {
-        return command_usage(ctx, "VALUE, --file, and a range are mutually exclusive");
+    bool is_range = *query.start != 0 || *query.end != 0;
+    if ((query.value != NULL) + (ctx->file != NULL) + is_range + option_is_set(ctx, "--all") != 1) {
+        return command_usage(ctx, "expected exactly one of VALUE, --file, a range, and --all");
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
     if (ctx->file != NULL) {
@@ -70,15 +70,16 @@ static int find_records(struct command_context *ctx)
 
 const struct command find_commands[] = {
     COMMAND("find", "INDEX [VALUE]", find_records, "look up records in an index",
-            "Lists the records that have VALUE in INDEX, in the format of `list`. Without VALUE, "
-            "lists a range in the order of the indexed values. Records that you may not read are "
+            "Lists the records that have VALUE in INDEX, in the format of `list`. A range is "
+            "listed in the order of the indexed values. Records that you may not read are "
             "omitted. Exits with 3 if none is found.\n"
             "    strongroom find nhs 9434765919\n"
-            "    strongroom find observed --prefix person/7f3a/ --descending --limit 20",
+            "    strongroom find observed --all --prefix person/7f3a/ --descending --limit 20",
             OPTIONS(OPTION("--file FILE", "read a confidential VALUE from FILE, without a final "
                                           "newline"),
                     OPTION("--from VALUE", "start at this value"),
                     OPTION("--to VALUE", "list up to, but not including, this value"),
+                    OPTION("--all", "list the records with any value"),
                     OPTION("--prefix PREFIX", "only records whose keys start with PREFIX"),
                     OPTION("--descending", "list the highest value first"),
                     OPTION("--limit N", "list at most N records", .min = 1, .max = INT64_MAX),

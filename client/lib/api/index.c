@@ -49,6 +49,8 @@ enum strongroom_code strongroom_find(struct strongroom *client,
     struct call *call = call_begin(client, &options);
     if (call != NULL && (query == NULL || query->index == NULL)) {
         call_fail(call, STRONGROOM_INVALID, "the query names no index");
+    } else if (call != NULL && query->value == NULL && query->start == NULL && query->end == NULL) {
+        call_fail(call, STRONGROOM_INVALID, "the query has neither a value nor a bound");
     } else if (call != NULL && (options->revision != 0 || options->fence != NULL)) {
         call_fail(call, STRONGROOM_INVALID, "a lookup supports neither a revision nor a fence");
     } else if (call != NULL) {

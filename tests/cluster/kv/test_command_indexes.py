@@ -29,10 +29,11 @@ def test_an_index_is_built_listed_used_and_dropped(one_node, tmp_path):
 
     (tmp_path / "value").write_text("7\n")
     assert run("find n 7") == run(f"find n --file {tmp_path}/value") == 'p/7\t{"n":7}\n'
-    assert run("find n --keys-only --limit 1500").split() == list(values)[:1500]
+    assert run("find n --all --keys-only --limit 1500").split() == list(values)[:1500]
     assert run("find n --from 19 --to 101 --prefix p/1 --descending --keys-only").split() == ["p/100", "p/19"]
     run("find n 3000", 3)
     run("find n 7 --to 8", 2)
+    run("find n", 2)  # as with an unset variable in a script
 
     pending = json.loads(run("index drop n --json"))["pending"]
     assert json.loads(run("pending list --json"))["index"] == "n"
