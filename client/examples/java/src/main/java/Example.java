@@ -19,6 +19,14 @@ import java.util.concurrent.*;
 public class Example {
     static final Context.Key<Map<String, String>> METADATA = Context.keyWithDefault("metadata", Map.of());
 
+    static void addHeader(Metadata headers, String name, String text) {
+        if (text.matches("[ -~]*")) {
+            headers.put(Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER), text);
+        } else { // gRPC would turn the other characters into question marks
+            headers.put(Metadata.Key.of(name + "-bin", Metadata.BINARY_BYTE_MARSHALLER), text.getBytes(UTF_8));
+        }
+    }
+
     /** Adds the metadata of the calling thread's context to each call. */
     static class AddMetadata implements ClientInterceptor {
         @Override
@@ -27,7 +35,7 @@ public class Example {
             return new ForwardingClientCall.SimpleForwardingClientCall<>(next.newCall(method, options)) {
                 @Override
                 public void start(Listener<R> listener, Metadata headers) {
-                    metadata.forEach((name, text) -> headers.put(Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER), text));
+                    metadata.forEach((name, text) -> addHeader(headers, name, text));
                     super.start(listener, headers);
                 }
             };
@@ -39,13 +47,14 @@ public class Example {
         var context = Context.current().withValue(METADATA, Map.of(
             "strongroom-request-id", requestId, "on-behalf-of", endUser, "purpose", "direct-care"));
         for (int attempt = 1;; attempt++) {
-            try {
-                return context.call(call).get(10, TimeUnit.SECONDS);
+            // Cancels the attempt at the end. Otherwise jetcd would send it whenever the cluster returns.
+            try (var scope = context.withCancellation()) {
+                return scope.call(call).get(10, TimeUnit.SECONDS);
             } catch (ExecutionException | TimeoutException failure) {
                 boolean isTransient = failure instanceof TimeoutException
                     || Status.fromThrowable(failure).getCode() == Status.Code.UNAVAILABLE;
                 if (!isTransient || attempt == 10) {
-                    throw failure;
+                    throw failure; // an attempt may have taken effect: repeat the ID within nine minutes to find out
                 }
                 Thread.sleep(100L * attempt);
             }
