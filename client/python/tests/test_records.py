@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from strongroom import AsyncClient, ErasureState, errors, interrupted_writes, on_behalf_of, txn
+from strongroom import AsyncClient, Client, ErasureState, errors, interrupted_writes, on_behalf_of, txn
 
 
 @pytest.fixture
@@ -65,10 +65,16 @@ def test_lookups(strongroom_client):
             list(client.find("n", **mistake))
 
 
+def test_a_callback_that_cannot_be_awaited_is_rejected():
+    with pytest.raises(TypeError, match="AsyncClient"):
+        Client("127.0.0.1:1", on_promoted=asyncio.sleep)
+
+
 def test_blobs_are_files(strongroom_client):
     client, data = strongroom_client, b"first line\n" + os.urandom(5 << 19)
     with client.create_blob("blob") as writer:
         writer.write(memoryview(data))
+        assert writer.tell() == len(data)  # tarfile needs it
     with pytest.raises(ZeroDivisionError), client.create_blob("blob") as aborted:
         aborted.write(b"partial")
         aborted.close()

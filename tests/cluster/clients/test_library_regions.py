@@ -26,7 +26,12 @@ import asyncio, contextvars, queue, strongroom
 
 async def main():
     messages, contexts = queue.Queue(), asyncio.Queue()
-    aio = strongroom.AsyncClient(timeout=60, on_promoted=lambda _: contexts.put_nowait(contextvars.copy_context()))
+
+    async def check(_):
+        await aio.get("python")
+        contexts.put_nowait(contextvars.copy_context())
+
+    aio = strongroom.AsyncClient(timeout=60, on_promoted=check)
     with strongroom.Client(region="secondary", timeout=60, on_promoted=messages.put) as client:
         client.put("python", "before")
         with strongroom.on_behalf_of("first-user"):

@@ -279,7 +279,7 @@ class AsyncClient(AsyncDriver):
         """Yields the records with the key prefix that have the value, or else one from start to end, excluding end.
 
         They come in the order of those values, and each batch shows the current state. If limit ends the iteration, the
-        result's cursor continues it. That cursor contains an indexed value, so keep it out of URLs and logs.
+        result's cursor continues it. It shows the last record's subject or, outside a subject, its indexed value.
         """
         if limit is not None and limit < 1:
             raise errors.Invalid("limit must be at least 1")

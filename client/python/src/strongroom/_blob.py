@@ -86,8 +86,12 @@ class _Writer:
                  timeout: float | None) -> None:
         self.revision = 0  #: set by the commit
         self._upload = b""
+        self._size = 0
         self._client, self._handle, self._fence, self._timeout = client, handle, fence, timeout
         self._is_intact = True  # false from the start of a write until it succeeds
+
+    def tell(self) -> int:
+        return self._size
 
     def _use(self, operation: int, **more: Any) -> Any:
         if not self._is_intact:
@@ -106,6 +110,7 @@ class BlobWriter(_Writer, io.BufferedIOBase):
         value = data if isinstance(data, bytes) else memoryview(data).tobytes()
         self._use(_native.BLOB_WRITE, value=value)
         self._is_intact = True
+        self._size += len(value)
         return len(value)
 
     def commit(self, *, repeat: bytes | None = None) -> int:
@@ -126,6 +131,7 @@ class AsyncBlobWriter(_Writer):
         value = data if isinstance(data, bytes) else memoryview(data).tobytes()
         await self._use(_native.BLOB_WRITE, value=value)
         self._is_intact = True
+        self._size += len(value)
         return len(value)
 
     async def commit(self, *, repeat: bytes | None = None) -> int:

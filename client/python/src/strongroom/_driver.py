@@ -138,7 +138,7 @@ class _Driver(Generic[_L]):
 
         timeout is the default for each call, in seconds, including its retries. Stale reads prefer the members in
         region, even standbys. With on_promoted, the client follows a promoted cluster and passes a message to that
-        function: a Client on a separate thread, and an AsyncClient on its event loop.
+        function: a Client on a separate thread, and an AsyncClient on its event loop, where it may be async.
         """
         if not 0.001 <= timeout < 4e6:
             raise ValueError("timeout must be from 0.001 to 4,000,000 seconds")

@@ -7,11 +7,12 @@ import atexit
 import contextlib
 import contextvars
 import importlib
+import inspect
 import logging
 import select
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, ClassVar, TypeAlias
 
 from . import _native, errors
@@ -47,6 +48,14 @@ def _wait_in_greenlet(call: _native.Call, hub_module: str) -> None:
             select.select([descriptor], [], [])
 
 
+@contextlib.contextmanager
+def _logging_failure() -> Iterator[None]:
+    try:
+        yield
+    except Exception:
+        logging.getLogger("strongroom").exception("on_promoted has failed")
+
+
 class Link(abc.ABC):
     """The connection of a client in one process."""
 
@@ -54,16 +63,8 @@ class Link(abc.ABC):
 
     def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None) -> None:
         self.connection = _native.Connection(self.has_thread, *settings)
-        self._on_promoted = on_promoted
+        self._on_promoted = on_promoted  # runs in an empty context, without the end user of the first call
         _open.add(self.connection)
-
-    def _report_promotion(self, message: str) -> None:
-        """Must run in an empty context, or the callback would have the end user of the call that opened the link."""
-        try:
-            if self._on_promoted is not None:
-                self._on_promoted(message)
-        except Exception:
-            logging.getLogger("strongroom").exception("on_promoted has failed")
 
     @abc.abstractmethod
     def start_revoke(self, caller: Caller | None, lease: int) -> object:
@@ -87,18 +88,21 @@ class SyncLink(Link):
     has_thread = True
 
     def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None) -> None:
+        if inspect.iscoroutinefunction(on_promoted):
+            raise TypeError("only an AsyncClient can await on_promoted")
         super().__init__(settings, on_promoted)
         if on_promoted is not None:
-            threading.Thread(target=contextvars.Context().run, args=(self._follow,), name="strongroom-promotions",
-                             daemon=True).start()
+            threading.Thread(target=contextvars.Context().run, args=(self._follow, on_promoted),
+                             name="strongroom-promotions", daemon=True).start()
 
-    def _follow(self) -> None:
+    def _follow(self, on_promoted: Callable[[str], object]) -> None:
         with contextlib.suppress(errors.Closed):
             while True:
                 try:
                     self.wait(self.connection.call(None, None, (_native.AWAIT_PROMOTION,), {}))
                 except errors.Replaced as promotion:
-                    self._report_promotion(str(promotion))
+                    with _logging_failure():
+                        on_promoted(str(promotion))
 
     @staticmethod
     def wait(call: _native.Call) -> Any:
@@ -134,7 +138,7 @@ class AsyncLink(Link):
         self.loop, self.thread = loop, threading.get_ident()
         loop.add_reader(self.connection.fileno(), self.dispatch)
         if self._on_promoted is not None:
-            self._follower = loop.create_task(self._follow(), context=contextvars.Context())
+            self._follower = loop.create_task(self._follow(self._on_promoted), context=contextvars.Context())
 
     def dispatch(self) -> None:
         for future in self.connection.dispatch():
@@ -143,7 +147,7 @@ class AsyncLink(Link):
             except (asyncio.InvalidStateError, RuntimeError):
                 pass  # it was canceled, or its event loop is closed
 
-    async def _follow(self) -> None:
+    async def _follow(self, on_promoted: Callable[[str], object]) -> None:
         with contextlib.suppress(errors.Closed):
             while True:
                 try:
@@ -152,7 +156,9 @@ class AsyncLink(Link):
                     await future
                     call.result()
                 except errors.Replaced as promotion:
-                    self._report_promotion(str(promotion))
+                    with _logging_failure():
+                        if inspect.isawaitable(result := on_promoted(str(promotion))):
+                            await result
 
     def start_revoke(self, caller: Caller | None, lease: int) -> tuple[asyncio.Future[None], _native.Call]:
         future: asyncio.Future[None] = asyncio.Future(loop=self.loop)

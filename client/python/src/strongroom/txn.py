@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the conditions and operations of Client.transaction.
 
-    client.transaction([txn.version("plan") == 3], [txn.put("plan", text)], [txn.get("plan")])
+    client.transaction([txn.mod_revision("plan") == seen.mod_revision], [txn.put("plan", text)], [txn.get("plan")])
 """
 
 from collections.abc import Iterable
@@ -68,6 +68,7 @@ class Field(Generic[_T]):
 
 
 def version(key: Data) -> Field[int]:
+    """A version can recur after a delete, a promotion, or a restore. To detect a change, compare mod_revision."""
     return Field(key, 0)
 
 
