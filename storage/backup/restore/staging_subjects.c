@@ -29,7 +29,7 @@ struct sweep {
     struct sr_buf plain;
     struct sr_buf to_delete;       /* record keys, each preceded by its size u16 */
     struct sr_buf erased, keyless; /* the same keys by cause, for an audit entry */
-    struct sr_buf to_purge;        /* like to_delete, but a key can repeat */
+    struct sr_buf to_purge;        /* for each version: key, its size u32, the bound u64 */
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
@@ -93,37 +93,37 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
     return SR_OK;
 }
 
-/* Prevents a retention from keeping a version that is erased or has no key. */
+/* Prevents a retention from keeping a version that is erased or has no key. Later versions of its
+ * record may be readable, and must stay. */
 static int note_purge(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(event->view);
-    int64_t purged;
+    struct sr_version next;
     if (sr_retained_from(policy, event->key) == SR_NOT_RETAINED) {
         return SR_OK;
     }
-    SR_TRY(sr_view_last_purge(event->view, event->key, INT64_MAX, &purged, err));
-    struct sr_version kept = event->version; /* the oldest that the markers leave */
-    if (purged > kept.mod_revision) {
-        SR_TRY(sr_view_get_any(event->view, event->key, purged, &kept, err));
-    }
-    /* Without a later marker, the subject has no versions from after its erasure. */
-    if (kept.mod_revision == event->version.mod_revision) {
-        sr_buf_append_u16(&sweep->to_purge, (uint16_t)event->key.size);
-        sr_buf_append(&sweep->to_purge, event->key.data, event->key.size);
-    }
+    SR_TRY(sr_view_get_oldest(event->view, event->key, event->version.mod_revision + 1,
+                              &(struct sr_work){0}, &next, err));
+    sr_buf_append(&sweep->to_purge, event->key.data, event->key.size);
+    sr_buf_append_u32(&sweep->to_purge, (uint32_t)event->key.size);
+    sr_buf_append_u64(&sweep->to_purge,
+                      next.mod_revision != 0 ? (uint64_t)next.mod_revision : INT64_MAX);
     return SR_OK;
 }
 
+/* Starts with the newest version, so that a key gets at most one marker. */
 static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_err *err)
 {
-    struct sr_reader reader = sr_reader_of(sweep->to_purge.data, sweep->to_purge.size);
-    while (sr_reader_left(&reader) > 0) {
-        struct sr_bytes key = sr_read_bytes(&reader, sr_read_u16(&reader));
+    for (size_t end = sweep->to_purge.size; end > 0;) {
+        const uint8_t *trailer = sweep->to_purge.data + end - (4 + 8);
+        struct sr_bytes key = {trailer - sr_get_u32(trailer), sr_get_u32(trailer)};
+        int64_t bound = (int64_t)sr_get_u64(trailer + 4);
         int64_t purged;
         SR_TRY(sr_view_last_purge(change->view, key, INT64_MAX, &purged, err));
-        if (purged <= change->base_revision) {
-            sr_change_purge(change, SR_PURGE_KEY, key, INT64_MAX);
+        if (purged < bound) {
+            sr_change_purge(change, SR_PURGE_KEY, key, bound);
         }
+        end -= key.size + 4 + 8;
     }
     sr_buf_clear(&sweep->to_purge);
     return SR_OK;
