@@ -45,8 +45,9 @@ static json_t *index_json(const Strongroom__V1__IndexStatus *index)
 static const char *failure_of(const Strongroom__V1__IndexStatus *index, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    const char *reason =
-        index->duplicate_key.len > 0 ? " has the same value as " : " exceeds a limit of indexes";
+    const char *reason = index->duplicate_key.len > 0 ? " has the same value as "
+                         : index->failed_key.len > 0  ? " exceeds a limit of indexes"
+                                                      : "the cause was a record that is now erased";
     (void)text_escape(key_of(index->failed_key), false, &text);
     sr_buf_append(&text, reason, strlen(reason));
     (void)text_escape(key_of(index->duplicate_key), false, &text);

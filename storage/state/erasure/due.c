@@ -4,14 +4,20 @@
  * write.
  *
  *    page token: the last write so far of the subject that has the next key u64, the next key
+ *    internal key "C" REVISION: a canceled erasure. Its value is the revision u64 of the request
  */
 #include "storage/state/erasure/due.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/check.h"
+#include "proto/internal_key.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/kv/response.h"
+#include "storage/state/kv/revision.h"
 
 enum {
     RESPONSE_SUBJECTS = 2,
@@ -21,7 +27,11 @@ enum {
 };
 
 /* The work of opening a scan. */
-#define SEEK_WORK 4
+#define SEEK_WORK              4
+
+#define CANCELLATION_KEY_BYTES 32
+/* Bounds the work for one key. Earlier cancellations count as writes. */
+#define CANCELLATIONS_MAX 64
 
 struct page {
     struct sr_view *view;
@@ -32,6 +42,59 @@ struct page {
     struct sr_buf *next; /* the first key that is not examined yet */
     uint64_t last_write_ms;
 };
+
+static struct sr_bytes name_cancellation(int64_t revision, char out[CANCELLATION_KEY_BYTES])
+{
+    (void)snprintf(out, CANCELLATION_KEY_BYTES, "%sC%016" PRIx64, SR_INTERNAL_PREFIX,
+                   (uint64_t)revision);
+    return sr_bytes_of(out);
+}
+
+int sr_due_note_cancellation(struct sr_change *change, int64_t requested, struct sr_err *err)
+{
+    char name[CANCELLATION_KEY_BYTES];
+    uint8_t value[8];
+    sr_put_u64(value, (uint64_t)requested);
+    return sr_change_set_internal(change, name_cancellation(sr_change_revision(change), name),
+                                  (struct sr_bytes){value, sizeof(value)}, err);
+}
+
+/* Replaces @version, which a cancellation wrote, by the one before the request. SR_NOT_FOUND: it is
+ * another write, or that version is no longer stored. */
+static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct sr_version *version,
+                             struct sr_err *err)
+{
+    char buffer[CANCELLATION_KEY_BYTES];
+    struct sr_bytes name = name_cancellation(version->mod_revision, buffer);
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    struct sr_version found;
+    SR_TRY(sr_view_get_any(view, name, INT64_MAX, &found, err));
+    SR_TRY(sr_view_value(view, name, &found, &value, err));
+    int64_t requested = value.size == 8 ? (int64_t)sr_get_u64(value.data) : 0;
+    if (requested <= 1 || requested >= version->mod_revision) {
+        return SR_NOT_FOUND;
+    }
+    SR_TRY(sr_view_get_any(view, key, requested - 1, &found, err));
+    *version = found;
+    return SR_OK;
+}
+
+/* Raises page->last_write_ms to the last write of @key, whose newest version is @version. */
+static int note_write(struct page *page, struct sr_bytes key, struct sr_version version,
+                      struct sr_err *err)
+{
+    int status = SR_OK;
+    for (int i = 0; status == SR_OK && i < CANCELLATIONS_MAX && version.version > 1 &&
+                    version.time_ms > page->last_write_ms;
+         i++) {
+        sr_work_spend(&page->work, sr_key_weight(key));
+        status = undo_cancellation(page->view, key, &version, err);
+    }
+    if (version.time_ms > page->last_write_ms) {
+        page->last_write_ms = version.time_ms;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
 
 static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_bytes key)
 {
@@ -95,9 +158,8 @@ static int check_subject(struct page *page, struct sr_bytes subject, struct sr_s
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_step(scan, &page->work, &key, &version, err);
-        if (status == SR_OK && (!version.tombstone || version.mod_revision > erased) &&
-            version.time_ms > page->last_write_ms) {
-            page->last_write_ms = version.time_ms;
+        if (status == SR_OK && (!version.tombstone || version.mod_revision > erased)) {
+            SR_TRY(note_write(page, key, version, err));
         }
     }
     if (status == SR_NOT_FOUND && page->last_write_ms > 0) {

@@ -13,10 +13,12 @@
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/erasure/due.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/sweep.h"
+#include "storage/state/index/build.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -249,6 +251,9 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
     }
     SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
     hidden.records = step->change.events;
+    if (step->hidden != NULL && hidden.records > 0) {
+        SR_TRY(sr_due_note_cancellation(&step->change, step->hidden->revision, err));
+    }
     hidden.revision = sr_change_revision(&step->change);
     sr_subjects_hide(step->table, step->subject.id, step->hidden == NULL ? &hidden : NULL,
                      hidden.revision);
@@ -354,6 +359,7 @@ static int destroy(struct step *step, struct sr_err *err)
     SR_TRY(find_legacy(&step->change, state, &step->keys, entry, err));
     SR_TRY(delete_records(step, entry, err));
     SR_TRY(remove_legacy(step, entry, err));
+    SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
     sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
     /* A restore of any backup needs the row in order to omit legacy values. */
     entry->had_key = sr_subjects_erase(step->table, step->subject.id, step->command->random.data,

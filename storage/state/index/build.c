@@ -147,6 +147,27 @@ static ProtobufCBinaryData report_key(uint8_t *out, struct sr_bytes key)
     return (ProtobufCBinaryData){size, size > 0 ? memcpy(out, key.data, size) : NULL};
 }
 
+static bool is_below(ProtobufCBinaryData reported, struct sr_bytes subject)
+{
+    size_t size = subject.size < REPORTED_KEY_BYTES_MAX ? subject.size : REPORTED_KEY_BYTES_MAX;
+    return reported.len >= size && memcmp(reported.data, subject.data, size) == 0;
+}
+
+int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    SR_SHARED Strongroom__V1__PolicyState *next = NULL;
+    for (size_t i = 0; i < old->n_indexes; i++) {
+        const Strongroom__V1__IndexStatus *index = old->indexes[i];
+        if (is_below(index->failed_key, subject) || is_below(index->duplicate_key, subject)) {
+            next = next != NULL ? next : sr_shared_copy(&old->base);
+            enter_state(next->indexes[i], index->state);
+        }
+    }
+    return next != NULL ? sr_policy_state_install(store, *next, err) : SR_OK;
+}
+
 /* ---- Scanning the records ---- */
 
 /* Each index that conflicts with the record fails, and so no longer covers it. Indexes are built

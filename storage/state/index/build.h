@@ -46,5 +46,8 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
  * approximate bytes of each step, returns false. */
 int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
                        bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err);
+/* Removes the keys from each failure that names the erased @subject, because the other record shows
+ * its value. Fails only if the store fails. */
+int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err);
 
 #endif

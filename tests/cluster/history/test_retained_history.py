@@ -155,9 +155,20 @@ def test_time_only_makes_subjects_due(deployment):
     wait_for(lambda: run(cluster, "erase", "--due"), "the confirmed time")
     put(node, b"person/3/notes", b"seen")
     compact(node)
-    assert [one["subject"] for one in run(cluster, "erase", "--due")] == [SUBJECT] and values(cluster) == ["rest", "rest"]
+    due = run(cluster, "erase", "--due")
+    assert [one["subject"] for one in due] == [SUBJECT] and values(cluster) == ["rest", "rest"]
     assert run(cluster, "erase", "--due", "--reason", "schedule", "--yes", "--wait", "0")[-1]["subjects"] == 1
     assert run(cluster, "erase", "--due") == values(cluster) == []
+
+    cluster.strongroom("pending", "cancel", SUBJECT, "--reason", "too early")
+    assert run(cluster, "erase", "--due") == due
+    erase(cluster, SUBJECT, "--wait", "0")
+    run(cluster, "hold", "place", SUBJECT, "--reason", "case 18")
+    request_and_confirm(cluster, "hold", "release", SUBJECT)
+    compact(node)
+    assert run(cluster, "erase", "--due") == due
+    send(node, messages.PutRequest(key=KEY.encode(), ignore_value=True))
+    assert run(cluster, "erase", "--due") == []
 
 
 @contextlib.contextmanager
@@ -244,3 +255,21 @@ def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
     deployment.policy_options = []
     restore(deployment, "--at", str(point))
     assert values(cluster, "old/1/plan") == []
+
+
+def test_a_restore_keeps_the_history_that_follows_an_erased_version(deployment):
+    cluster, node = start(deployment)
+    deployment.policy_options = []
+    put(node, KEY.encode(), b"erased")
+    put(node, KEY.encode(), b"erased too")
+    point = deployment.wait_backed_up()
+    erase(cluster, SUBJECT)
+    cluster.strongroom("erase", SUBJECT, "--confirm", "--yes", "--reason", "checked", client="root")
+    assert restore_new_cluster(deployment, "--at", str(point)).returncode == 0
+    deployment.start(node.backup)
+    for value in b"rest", b"walk":
+        put(node, KEY.encode(), value)
+    run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    deployment.wait_backed_up()
+    restore(deployment)
+    assert values(cluster) == ["walk", "rest"]
