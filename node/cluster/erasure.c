@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "node/datadir/destination.h"
 #include "proto/budgets.h"
 #include "proto/command.h"
 #include "proto/file_names.h"
@@ -27,8 +28,9 @@
 #include "storage/state/policy/policy_state.h"
 
 #define CHANGE_TIMEOUT_MS 5000
-/* Rounds between two warnings. */
+/* Rounds between two warnings, and before the first. */
 #define WARNING_INTERVAL_ROUNDS 60
+#define WARNING_FIRST_ROUND     10
 /* How long due erasures, and a sweep, may delay the controller's other work in each round. */
 #define EXPIRY_MS 500
 #define SWEEP_MS  100
@@ -110,14 +112,18 @@ static void confirm(struct sr_erasure_task *task, const struct sr_controller_loo
         task->rounds = 0;
         sr_consensus_flush(node->consensus, task->index);
     }
+    char work[PATH_MAX];
     const char *left = find_remaining_copy(task, node);
+    if (left == NULL && sr_destination_find_work(node->config->data_dir, work)) {
+        left = work;
+    }
     if (left == NULL) {
         member.id = node->self;
         member.destroyed = task->erasures;
         change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER;
         change.member = &member;
         (void)propose(node, &change); /* retried in the next round on failure */
-    } else if (++task->rounds % WARNING_INTERVAL_ROUNDS == 0) {
+    } else if (++task->rounds % WARNING_INTERVAL_ROUNDS == WARNING_FIRST_ROUND) {
         sr_log(SR_LOG_WARN, "erasure", "erased key is not destroyed yet",
                "erasure=%" PRIu64 " remaining_in=\"%s\"", task->erasures, left);
     }

@@ -97,6 +97,11 @@ static void find_owner(struct sr_destination *dest, const char *master_key_file)
     }
 }
 
+static bool name_work(const char *path, bool is_inside, const char *operation, char ret[PATH_MAX])
+{
+    return snprintf(ret, PATH_MAX, is_inside ? "%s/.%s" : "%s.%s", path, operation) < PATH_MAX;
+}
+
 int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
                            struct sr_destination *ret, struct sr_err *err)
 {
@@ -107,8 +112,7 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
     SR_TRY_PREFIX(follow(ret->path, err), err, "data_dir");
     ret->is_mount = is_mounted(ret->path) || is_parent_read_only(ret->path);
     find_owner(ret, master_key_file);
-    return snprintf(ret->work, sizeof(ret->work), ret->is_mount ? "%s/.%s" : "%s.%s", ret->path,
-                    operation) < (int)sizeof(ret->work)
+    return name_work(ret->path, ret->is_mount, operation, ret->work)
                ? SR_OK
                : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
 }
@@ -166,6 +170,24 @@ int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
                       "data_dir is empty, because its restore is not complete: finish strongroom "
                       "backup restore, or delete %s to abandon it",
                       dest.work);
+}
+
+/* Checks both places, because the command may have run as another user. */
+bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX])
+{
+    static const char *const operations[] = {SR_DESTINATION_RESTORING, SR_DESTINATION_RECOVERING,
+                                             SR_DESTINATION_IMPORTING};
+    struct sr_destination dest;
+    if (sr_destination_resolve(data_dir, NULL, "", &dest, NULL) != SR_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
+        if ((name_work(dest.path, true, operations[i], ret) && access(ret, F_OK) == 0) ||
+            (name_work(dest.path, false, operations[i], ret) && access(ret, F_OK) == 0)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- Ownership ---- */

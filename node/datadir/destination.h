@@ -18,7 +18,10 @@
 
 #include "base/err.h"
 
-#define SR_DESTINATION_RESTORING "restoring" /* the operation of `backup restore` */
+/* The operations whose work directories hold a copy of the state. */
+#define SR_DESTINATION_RESTORING  "restoring"
+#define SR_DESTINATION_RECOVERING "recovering"
+#define SR_DESTINATION_IMPORTING  "importing"
 
 struct sr_destination {
     char path[PATH_MAX]; /* with symlinks resolved */
@@ -38,6 +41,9 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
 /* SR_REJECTED: @data_dir is empty and waits for a restore. A node must not bootstrap on it. */
 int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err);
+/* Whether a restore, a recovery, or an import has left a work directory for @data_dir. If so, @ret
+ * is its path. */
+bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX]);
 /* Moves @from, a data directory under dest->work, to the destination. After a crash while a mount
  * point is being filled, no node starts on it. SR_EXISTS, SR_IO. */
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);

@@ -83,8 +83,8 @@ static int import_cluster(struct import *import)
 {
     struct sr_err *err = &import->err;
     const struct sr_config *config = import->config;
-    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "importing",
-                                  &import->destination, err));
+    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file,
+                                  SR_DESTINATION_IMPORTING, &import->destination, err));
     SR_TRY(sr_destination_check(&import->destination, err));
     int fd = -1;
     SR_TRY(open_snapshot(import, &fd));

@@ -166,8 +166,8 @@ static int recover_from_sources(struct recover *recover)
 static int recover_cluster(struct recover *recover)
 {
     const struct sr_config *config = recover->config;
-    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "recovering",
-                                  &recover->destination, &recover->err));
+    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file,
+                                  SR_DESTINATION_RECOVERING, &recover->destination, &recover->err));
     SR_TRY(sr_tree_remove(recover->destination.work, &recover->err));
     if (mkdir(recover->destination.work, 0700) != 0) {
         return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->destination.work);

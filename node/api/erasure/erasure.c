@@ -133,13 +133,25 @@ static void handle_record_wipe(struct sr_api *api, struct sr_call *call, Protobu
     api_propose(api, call, &command);
 }
 
+/* A target is a key holder only from its first backup, which a restored cluster may not have yet.
+ */
+static bool is_in_use(const struct sr_config_backup *backup, const struct sr_key_holders *holders,
+                      const char *target)
+{
+    bool is_found = sr_key_holders_have_target(holders, target);
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        is_found |= strcmp(backup->targets[i].name, target) == 0;
+    }
+    return is_found;
+}
+
 /* Sets `destroyed` of @response, and fills its `former_holders`, which has space for all copies. */
 static void list_former(const struct sr_config_backup *backup, const struct sr_key_holders *holders,
                         Strongroom__V1__ErasureStatusResponse *response)
 {
     const Strongroom__ErasureState *state = response->state;
     for (size_t i = 0; i < state->n_copies; i++) {
-        if (!sr_key_holders_have_target(holders, state->copies[i]->target)) {
+        if (!is_in_use(backup, holders, state->copies[i]->target)) {
             response->former_holders[response->n_former_holders++] = state->copies[i];
         }
     }

@@ -10,7 +10,7 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.erasure.cluster import PATTERN, erase, put, record_wipes, send, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import PATTERN, erase, put, record_wipes, restore_new_cluster, send, start_with_subjects, status, wait_complete
 from harness.erasure.investigator import Investigator
 
 SUBJECT = "person/1/"
@@ -145,3 +145,25 @@ def test_an_erasure_waits_for_a_member_that_left_before_the_pattern(deployment):
     assert status(node).state.completed == 0
     assert record_wipes(cluster) == [("member", "")]
     wait_complete(node, 1)
+
+
+def test_an_erasure_waits_for_the_copy_of_an_interrupted_recovery(deployment):  # noqa: F811
+    cluster, node = start(deployment, 1)
+    assert node.stop() == 0
+    cluster.strongroom("cluster", "recover", "--report", "--config", node.config_path,
+                       "--from-dir", f"{node.data_dir}=command:kill -KILL $PPID", check=False)
+    work = node.data_dir.with_suffix(".recovering")
+    assert list(work.rglob("subjects.*"))
+    cluster.start()
+    erase(cluster, SUBJECT, "--wait", "0")
+    wait_for(lambda: str(work) in node.log() or status(node).state.completed, "the warning")
+    assert status(node).state.completed == 0
+    shutil.rmtree(work)
+    wait_complete(node, 1)
+
+
+def test_a_target_is_no_former_holder_before_the_first_backup_of_a_restored_cluster(deployment):  # noqa: F811
+    _, node = start(deployment, 1)
+    assert restore_new_cluster(deployment, "--rehearsal").returncode == 0  # it never makes one
+    deployment.start(node.backup)
+    assert sorted(holder.name for holder in status(node).former_holders) == ["", node.name]
