@@ -35,6 +35,8 @@ struct sr_rotation {
     uint64_t retry_after_ms; /* the lock is not requested before this, because of: */
     struct sr_err rejection;
     uint64_t uses_saved;
+    uint32_t erased_key_id; /* these two are from before the start, and constant */
+    uint64_t erased_ms;
     struct sr_defragment_run {
         uint64_t number;    /* the last request that it serves; 0: none runs */
         uint64_t index;     /* that must be flushed before the file is measured */
@@ -98,5 +100,7 @@ uint64_t sr_uses_count(const struct sr_rotation *rotation);
 void sr_uses_set(struct sr_rotation *rotation, uint64_t uses);
 void sr_uses_load(struct sr_rotation *rotation);
 void sr_uses_save(struct sr_rotation *rotation);
+/* The time of the first erasure whose index entries the data key @key_id may decrypt; 0: none. */
+uint64_t sr_uses_erased_ms(const struct sr_rotation *rotation, uint32_t key_id);
 
 #endif

@@ -10,7 +10,6 @@
 
 #include "base/clock.h"
 #include "node/encryption/internal.h"
-#include "storage/mvcc/index/entries.h"
 #include "storage/state/backup/backups.h"
 
 /* A key from further in the future was dated by a wrong clock, and is due. */
@@ -57,15 +56,16 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
                          apply_jitter(rotation, config->policy.encryption.data_key_max_age_ms));
     key->uses = sr_uses_count(rotation);
     bool is_reencrypted = sr_store_oldest_key(rotation->options.store) == key->id;
-    uint64_t erasure_due_ms =
-        due_at(sr_entries_erased_ms(rotation->options.store),
-               apply_jitter(rotation, config->policy.encryption.data_key_erasure_delay_ms));
-    if (is_reencrypted && erasure_due_ms != 0 &&
-        (key->due_ms == 0 || erasure_due_ms < key->due_ms)) {
+    uint64_t erased_ms = sr_uses_erased_ms(rotation, key->id);
+    key->has_erased_values = erased_ms != 0;
+    uint64_t erasure_due_ms = due_at(
+        erased_ms, apply_jitter(rotation, config->policy.encryption.data_key_erasure_delay_ms));
+    if (erasure_due_ms != 0 && (key->due_ms == 0 || erasure_due_ms < key->due_ms)) {
         key->due_ms = erasure_due_ms;
     }
     for (size_t i = info.count - 1; i-- > 0;) {
         key = add_key(list, SR_DATA_KEY, "keyring", &info.data_keys[i]);
+        key->has_erased_values = sr_uses_erased_ms(rotation, key->id) != 0;
         key->percent = is_reencrypted ? 100 : atomic_load(&rotation->reencrypt.percent);
         key->state = is_reencrypted ? "retiring" : key->percent == 100 ? "waiting" : "reencrypting";
     }

@@ -34,6 +34,7 @@ struct sr_key_info {
     uint64_t uses;
     uint64_t due_ms;
     unsigned percent;
+    bool has_erased_values;
     const char *blocker; /* NULL or empty: none */
 };
 

@@ -161,6 +161,22 @@ static void list_readable(struct report *report,
         sr_rfc3339_text(erase_last_expiry_ms(status), date));
 }
 
+static void add_residue(struct report *report, json_t *rows, const char *member,
+                        const Strongroom__V1__Key *key)
+{
+    if (!key->has_erased_values) {
+        return;
+    }
+    bool is_on_time = *key->blocked_reason == 0 &&
+                      (strcmp(key->state, "active") != 0 || key->due_ms > report->now_ms);
+    report_add_row(rows, "{so so so}", "member", report_json_text(member), "state",
+                   report_json_text(key->state), "due", report_json_time(key->due_ms));
+    report_add_finding(report, is_on_time ? REPORT_NOTE : REPORT_ATTENTION,
+                       "The disk and the master key of %s may reveal indexed values of erased "
+                       "subjects until its data key is rotated.",
+                       member);
+}
+
 static void add_hold(void *rows, const Strongroom__V1__LegalHold *hold)
 {
     report_add_row(rows, "{so so so so}", "subject",
@@ -213,6 +229,9 @@ void report_erasure(struct report *report)
     }
     list_hidden(report, status);
     list_readable(report, status);
+    if (state->erasures > 0) {
+        list_keys(report, "Data keys of erased values", add_residue);
+    }
     list_holds(report);
     report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);

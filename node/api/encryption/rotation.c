@@ -24,6 +24,7 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
     key->created_ms = from->created_ms;
     key->uses = from->uses;
     key->due_ms = from->due_ms;
+    key->has_erased_values = from->has_erased_values;
     key->percent = from->percent;
     key->blocked_reason = sr_unconst(from->blocker == NULL ? "" : from->blocker);
 }

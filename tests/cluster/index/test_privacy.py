@@ -2,16 +2,18 @@
 """Tests what indexes reveal to callers without permission, and after an erasure."""
 
 import json
+import os
 
 import pytest
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from harness import messages as m
-from harness import search
+from harness import search, snapshot
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
-from harness.erasure.cluster import erase, put, rejection, send, start_with_subjects
+from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import erase, put, rejection, send, start_with_subjects, wait_complete
 
 NUMBERS = {b"person/c/Patient": b"9434765917000", b"person/a/Patient": b"9434765918000", b"person/b/Patient": b"9434765919000"}
 KEY = b"person/a/Patient"
@@ -95,3 +97,54 @@ def test_the_audit_log_shows_what_administrators_do_to_a_record(node):
         cluster.strongroom("hold", "place", "person/a/", "--reason", "case 17")
         holds.append(json.loads(cluster.strongroom("hold", "list", "--json").stdout))
     assert holds[0] == holds[1]
+
+
+def test_the_rotation_after_an_erasure_is_reported_and_survives_a_defragmentation(node):
+    cluster, table = node.cluster, "Data keys of erased values"
+    erase(cluster, "person/a/")
+    report = Report(cluster)
+    assert report.results("erasure", "indexed values") and report[table][0]["due"]
+    for _ in range(8):
+        put(node, b"filler", os.urandom(1 << 20))
+    audited.flush(cluster)
+    send(node, m.CompactionRequest(revision=put(node, b"filler", b"")))
+    cluster.etcdctl("defrag")
+    wait_for(lambda: "state installed" in node.log(), "the restart")
+    cluster.wait_ready()
+    assert Report(cluster)[table] == report[table]
+    old, = search.data_keys(node)
+    cluster.apply_policy({"encryption.data_key.erasure_delay": "1ms"})
+    wait_for(lambda: old not in search.data_keys(node), "the rotation")
+    cluster.wait_ready()
+    assert Report(cluster)[table] == []
+
+
+@pytest.mark.parametrize("subject", ["person/x/", "person/y/"])
+def test_a_failed_index_does_not_show_whose_value_an_erased_record_had(node, subject):
+    cluster = node.cluster
+    for key in b"person/x/Address", b"person/y/Address":
+        put(node, key, b'{"line": "1 High Street"}')
+    cluster.strongroom("index", "create", "home", "--keys", "person/*/Address", "--field", "line", "--unique", check=False)
+    erase(cluster, "person/a/")
+    assert "same value" in cluster.strongroom("index", "list").stderr
+    erase(cluster, subject)
+    assert "failed: the cause was a record that is now erased" in cluster.strongroom("index", "list").stderr
+
+
+def test_a_member_whose_snapshot_skips_an_erasure_schedules_the_rotation(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    cluster.storage.update(snapshot.STORAGE)
+    for one in cluster.nodes:
+        one.backup = None
+    start_with_subjects(cluster)
+    cluster.strongroom("index", "create", "nhs", "--keys", "person/*/Patient", "--field", "n")
+    follower = cluster.followers()[0]
+    put(follower, KEY, b'{"n": 1}')
+    assert follower.stop() == 0
+    erase(cluster, "person/a/", "--wait", "0")
+    snapshot.fill(cluster)
+    follower.start()
+    wait_complete(cluster.wait_leader(), 1)
+    cluster.wait_ready()
+    assert "snapshot installed" in follower.log()
+    assert len([row for row in Report(cluster)["Data keys of erased values"] if row["due"]]) == 3
