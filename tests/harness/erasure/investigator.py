@@ -58,7 +58,7 @@ class Investigator:
         root = base64.b64decode(recovery_key.read_text().split()[1])[:32]
         self.private = X25519PrivateKey.from_private_bytes(
             search.hkdf(root, "strongroom recovery x25519"))
-        self.seed = b"".join(search.hkdf(root, f"strongroom recovery ml-kem {half}") for half in "dz")
+        self.mlkem_seed = b"".join(search.hkdf(root, f"strongroom recovery ml-kem {half}") for half in "dz")
         self.texts = []  # everything read or decrypted
         self.encrypted = set()  # (name, value) of records encrypted with a subject key
         self.keys = set()  # epoch keys and subject keys
@@ -71,7 +71,7 @@ class Investigator:
         label = b"strongroom recovery 1"
         if entry.startswith(b"H"):
             label = b"strongroom recovery 2"
-            shared += decapsulate(self.seed, entry[89:89 + 1088])
+            shared += decapsulate(self.mlkem_seed, entry[89:89 + 1088])
         key = hmac.digest(hmac.digest(entry[9:41] + public, shared, "sha256"), label + sha256(context) + b"\1", "sha256")
         return decrypt(key, 10, entry[41:89], entry[:9])
 
