@@ -53,6 +53,7 @@ def test_a_healthy_cluster_has_exactly_the_expected_findings(deployment, report)
                 ("restores", "ok", "In a restore test, the cluster downloads a backup"),
                 ("standbys", "ok", "The cluster has no standbys."), ("access", "ok", "Authentication is enabled.")]
     found = [(section_id, one["result"], one["text"]) for section_id, section in report.sections.items() for one in section["findings"]]
+    found = [one for one in found if "is not hybrid" not in one[2]]  # depends on the version of OpenSSL
     assert len(found) == len(expected), found
     assert [(*one[:2], one[2][:len(start)]) for one, (*_, start) in zip(found, expected)] == expected
 
