@@ -8,7 +8,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure", "promotion", "backup_service",
-         "strongroom", "audit", "history", "index", "policy"]
+         "strongroom", "audit", "history", "index", "blob", "policy"]
 
 
 def _load():

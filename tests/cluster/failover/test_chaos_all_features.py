@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Injects the faults of kv/test_linearizability.py with audit, subjects, backups, and a standby all enabled.
 
-During the faults, an administrator erases subjects, rotates keys, and requests backups. At the end, the promoted
-standby and a restored backup must each have exactly the cluster's records. The environment variables of
+During the faults, a client uses indexes, blobs, and retained history, and an administrator erases subjects, rotates
+keys, and requests backups. At the end, the promoted standby and a restored backup must each have exactly the cluster's
+records, and that client's versions, blobs, and index entries. The environment variables of
 kv/test_linearizability.py apply, and a soak runs for all of STRONGROOM_CHAOS_MINUTES.
 """
 
@@ -21,6 +22,7 @@ from harness.consistency import wait_equal, wait_everything
 from harness.erasure.cluster import PATTERN
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
+from harness.faults.charts import CHARTS, Charts
 
 IS_LONG = MINUTES >= LONG_MINUTES
 SETTLE_TIMEOUT_S = 300
@@ -29,8 +31,9 @@ SETTLE_TIMEOUT_S = 300
 class Administrator:
     """Runs administrative commands at random nodes. A fault may fail any of them."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, charts):
         self.cluster = cluster
+        self.charts = charts
         self.chooser = random.Random()
         self.succeeded = collections.Counter()
         self.to_erase = []
@@ -84,14 +87,18 @@ class Administrator:
     def during(self, round_name):
         """Works during the faults of a round. The next round erases the subject that this one's clients wrote."""
         stopping = threading.Event()
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            working = pool.submit(self.work, stopping)
+        self.to_erase.append(self.charts.next_round())
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            workers = [pool.submit(work, stopping) for work in (self.work, self.charts.work)]
             try:
                 yield
             finally:
                 stopping.set()
-            working.result()
+            for worker in workers:
+                worker.result()
         self.settle()
+        for node in self.cluster.primary:
+            self.charts.check(node)
         self.to_erase.append(f"person/{round_name}/")
 
     def settle(self):
@@ -122,7 +129,7 @@ def create(directory, zones, **options):
     cluster.moved_audit_options = ["--from", deployment.url, "--recovery-key", deployment.key]
     cluster.nodes = cluster.secondary + cluster.primary  # the faults that replace a disk choose the last node
     for node in cluster.nodes:
-        node.subjects = [PATTERN]
+        node.subjects = [PATTERN, CHARTS]
     return cluster
 
 
@@ -137,10 +144,12 @@ def check_backups(deployment):
 def test_all_features_under_faults(make_chaos_cluster, record_property):
     cluster = make_chaos_cluster("abcx", audit=True, create=create)
     deployment, (standby,), restored = cluster.deployment, cluster.secondary, cluster.primary[0]
-    administrator = Administrator(cluster)
+    charts = Charts(cluster, pause_s=1 if IS_LONG else 0.1)
+    administrator = Administrator(cluster, charts)
     run_chaos(cluster, "all", MINUTES * 60 / (1 if IS_LONG else 3), record_property, administrator.during,
               clients=8, pause_s=0.02)
     record_property("figures", f"commands that succeeded: {json.dumps(administrator.succeeded)}")
+    record_property("figures", f"charts: {json.dumps(charts.counts)}")
 
     print(check_backups(deployment))
     wait_equal(cluster.nodes)
@@ -149,6 +158,7 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     failover.promote(cluster, "--i-know-they-are-gone")
     wait_for(lambda: cluster.can_read(standby), "the promoted standby to serve")
     assert records(standby) == expected
+    charts.check(standby)
 
     standby.kill()
     shutil.rmtree(restored.data_dir)
@@ -156,3 +166,4 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     done = deployment.restore("--cluster", cluster_id)
     assert done.returncode == 0, done.stderr
     assert records(deployment.start()) == expected
+    charts.check(restored)
