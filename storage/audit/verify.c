@@ -205,7 +205,8 @@ int sr_audit_verify(const struct sr_audit_check *check, struct sr_err *err)
     for (size_t i = 0; i < check->copy_count; i++) {
         copy = check->copies[i];
         copy->at = copy->checkpoint.prune_record.base;
-        copy->link = 0;
+        copy->link = copy->anchor = 0;
+        copy->confirmed = copy->prune_entry = 0;
         copy->is_partial = copy->is_pending = false;
     }
     while ((copy = slowest_copy(check)) != NULL) {

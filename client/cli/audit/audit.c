@@ -14,6 +14,7 @@
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/text.h"
 
 struct audit {
     struct command_context *ctx;
@@ -216,6 +217,9 @@ static int follow_node(struct audit *audit, const struct audit_follow *options)
     struct audit_coverage coverage = {.query = &audit->query};
     audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
     (void)audit_coverage_warn(&coverage, false);
+    if (options->cursor_path == NULL && options->after.number == 0) {
+        cover_moved(audit, "search");
+    }
     return audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, options, &audit->err);
 }
 
@@ -242,7 +246,7 @@ static void print_match(void *arg, const struct sr_audit_entry *entry)
     struct audit *audit = arg;
     audit->matches++;
     audit->earlier_watchers += entry->time_ms < audit->query.since_ms;
-    audit_entry_print(NULL, entry);
+    audit_entry_print(entry, NULL);
 }
 
 static void warn_of_gap(void *arg, const char *text)
@@ -295,10 +299,16 @@ static int search_log(struct audit *audit, struct audit_coverage *coverage)
 static int audit_search(struct audit *audit)
 {
     struct audit_follow options = {.query = &audit->query,
-                                   .after = (uint64_t)option_number(audit->ctx, "--after", 0),
                                    .cursor_path = option_text(audit->ctx, "--cursor", NULL),
                                    .waits = option_is_set(audit->ctx, "--follow")};
-    if (options.waits || options.cursor_path != NULL || options.after > 0) {
+    const char *after = option_text(audit->ctx, "--after", "0");
+    int64_t number = 0;
+    options.has_hash = !text_to_number(after, 0, INT64_MAX, &number);
+    options.after.number = (uint64_t)number;
+    if (options.has_hash && !sr_audit_link_parse(after, &options.after)) {
+        return command_usage(audit, "--after: must be the number or the position of an entry");
+    }
+    if (options.waits || options.cursor_path != NULL || options.after.number > 0) {
         return search_after(audit, &options);
     }
     struct audit_coverage coverage = {.query = &audit->query};
@@ -401,7 +411,7 @@ static int add_copies(struct audit *audit, struct audit_log *log)
 static int audit_verify(struct audit *audit)
 {
     struct audit_log *log = &audit->log;
-    if (add_copies(audit, log) != SR_OK) {
+    if (add_copies(audit, log) != SR_OK || audit_log_compare_members(log, &audit->err) != SR_OK) {
         return audit_fail(audit);
     }
     cover_moved(audit, "verify");
@@ -505,7 +515,8 @@ static const struct command_option search_options[] = {
     OPTION("--on-behalf-of NAME", "only entries for this end user", .key = "--end-user"),
     OPTION("--purpose TEXT", "only entries with this purpose", .key = "--with-purpose"),
     OPTION("--correlation-id ID", "only entries with this correlation ID or W3C trace ID"),
-    OPTION("--after ENTRY", "only entries after this number", .max = INT64_MAX),
+    OPTION("--after ENTRY",
+           "only entries after this number, or this `position`, which detects a restore"),
     OPTION("--cursor FILE", "continue after the position in FILE, and store the new one there"),
     OPTION("--follow", "keep printing new entries"),
     OPTION("--denied", "only requests that were denied or failed"),

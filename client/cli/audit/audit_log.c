@@ -83,9 +83,9 @@ static void *call_node(struct sr_remote *remote, const char *method,
     enum sr_grpc_code code = SR_GRPC_OK;
     void *response = sr_remote_call(remote, method, REMOTE_READ, request, descriptor, &code, err);
     if (response == NULL) {
-        err->status = code == SR_GRPC_DATA_LOSS ? SR_CORRUPT
-                      : code == SR_GRPC_ABORTED ? SR_AGAIN
-                                                : SR_REJECTED;
+        err->status = code == SR_GRPC_DATA_LOSS || code == SR_GRPC_OUT_OF_RANGE ? SR_CORRUPT
+                      : code == SR_GRPC_ABORTED                                 ? SR_AGAIN
+                                                                                : SR_REJECTED;
     }
     return response;
 }
@@ -397,21 +397,40 @@ int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *er
 
 /* ---- All copies ---- */
 
+/* Verifies the members' copies if @of_members, and otherwise those that are not verified yet. */
+static int verify_copies(struct audit_log *log, bool of_members, struct sr_audit_check check,
+                         struct sr_err *err)
+{
+    struct sr_audit_copy *copies[AUDIT_COPIES_MAX];
+    for (size_t i = 0; i < log->count; i++) {
+        bool is_member = log->copies[i]->is_current;
+        bool is_done = is_member && log->has_compared_members && i + 1 < log->count;
+        if (of_members ? is_member : !is_done) {
+            copies[check.copy_count++] = log->copies[i];
+        }
+    }
+    check.copies = copies;
+    check.anchors = (void *)log->anchors.data;
+    check.anchor_count = log->anchors.size / sizeof(struct sr_audit_anchor);
+    return sr_audit_verify(&check, err);
+}
+
+int audit_log_compare_members(struct audit_log *log, struct sr_err *err)
+{
+    log->has_compared_members =
+        log->moved.target_count > 0 && log->count > 1 && log->copies[log->count - 2]->is_current;
+    return log->has_compared_members ? verify_copies(log, true, (struct sr_audit_check){0}, err)
+                                     : SR_OK;
+}
+
 int audit_log_verify(struct audit_log *log,
                      int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err),
                      void *arg, struct sr_err *err)
 {
-    struct sr_audit_check check = {.copies = log->copies,
-                                   .copy_count = log->count,
-                                   .anchors = (void *)log->anchors.data,
-                                   .anchor_count =
-                                       log->anchors.size / sizeof(struct sr_audit_anchor),
-                                   .each = each,
-                                   .arg = arg};
     if (log->moved.target_count > 0) {
         SR_TRY(find_moved(log, err));
     }
-    return sr_audit_verify(&check, err);
+    return verify_copies(log, false, (struct sr_audit_check){.each = each, .arg = arg}, err);
 }
 
 void audit_log_close(struct audit_log *log)

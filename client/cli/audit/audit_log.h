@@ -51,6 +51,7 @@ struct audit_log {
     struct audit_query queries[SR_AUDIT_FILTERS_MAX]; /* from which the filters were derived */
     size_t query_count;
     bool checks_indexes; /* of the segments; the caller must then check moved.false_indexes */
+    bool has_compared_members;
     /* The nodes' checks of the moved entries. */
     json_t *lost;        /* a text for each node and target at which entries are missing */
     json_t *unchecked;   /* likewise, if the node could not read the target */
@@ -79,6 +80,10 @@ int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *e
  * none. */
 int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err);
 
+/* With --from, verifies the members' copies now, because a move would overtake them while the
+ * segments are read. audit_log_verify then reads only the last of them. Call it before
+ * audit_log_add_moved. */
+int audit_log_compare_members(struct audit_log *log, struct sr_err *err);
 /* Verifies the copies as sr_audit_verify does; a file can be read only once. SR_CORRUPT: @err
  * locates the corruption. @each may be NULL. */
 int audit_log_verify(struct audit_log *log,
@@ -112,14 +117,16 @@ bool audit_query_includes_watchers(const struct audit_query *query);
 
 /* Returns a new object, as `audit search -o json` prints it. */
 json_t *audit_entry_json(const struct sr_audit_entry *entry);
-/* Prints @entry as one line in the selected output format. @arg is unused. */
-void audit_entry_print(void *arg, const struct sr_audit_entry *entry);
+/* Prints @entry as one line in the selected output format. JSON includes @position, unless it is
+ * NULL. */
+void audit_entry_print(const struct sr_audit_entry *entry, const char *position);
 
 /* ---- audit_follow.c ---- */
 
 struct audit_follow {
     const struct audit_query *query;
-    uint64_t after;          /* omit the entries up to this number */
+    struct sr_audit_link after; /* continue after this position, unless the cursor is later */
+    bool has_hash;              /* of @after */
     const char *cursor_path; /* continue after the position in this file, and update it; or NULL */
     bool waits;              /* for new entries, until SIGINT or SIGTERM */
 };

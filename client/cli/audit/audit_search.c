@@ -312,7 +312,7 @@ static void print_field(unsigned field, struct strongroom_bytes text)
     putchar('"');
 }
 
-void audit_entry_print(void *arg, const struct sr_audit_entry *entry)
+void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
 {
     progress_clear();
     char time[SR_RFC3339_CHARS];
@@ -320,9 +320,12 @@ void audit_entry_print(void *arg, const struct sr_audit_entry *entry)
     struct sr_reader reader =
         sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
     struct sr_audit_key key;
-    (void)arg;
     if (output_is_json()) {
-        output_object(audit_entry_json(entry));
+        json_t *object = audit_entry_json(entry);
+        if (position != NULL) {
+            json_object_set_new(object, "position", json_string(position));
+        }
+        output_object(object);
         return;
     }
     printf("%" PRIu64 " %s revision=%" PRIu64, entry->number, sr_rfc3339_text(entry->time_ms, time),

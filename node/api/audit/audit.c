@@ -272,11 +272,9 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
                      "again");
         return false;
     }
-    if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(api, message))) {
+    if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(api, message)) ||
+        continues_read(api, call, message)) {
         return true;
-    }
-    if (continues_read(api, call, message)) {
-        return api_is_caught_up(api, call);
     }
     const char *user = api_audit_describe(api, call, message);
     if ((flags & AUDITED_ASYNC) != 0) {

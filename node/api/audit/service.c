@@ -19,9 +19,12 @@ static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
     } else if (status == SR_NOT_FOUND) {
         sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN); /* the CLI retries this */
     } else {
-        sr_call_fail(
-            call, status == SR_REJECTED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,
-            err->text);
+        sr_call_fail(call,
+                     status == SR_REJECTED  ? SR_GRPC_ABORTED
+                     : status == SR_INVALID ? SR_GRPC_OUT_OF_RANGE
+                     : status == SR_LIMIT   ? SR_GRPC_UNAVAILABLE
+                                            : SR_GRPC_DATA_LOSS,
+                     err->text);
     }
 }
 
@@ -76,6 +79,9 @@ static int read_blocks(struct sr_api *api, struct sr_call *call,
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(sr_store_fail_if_corrupt(
         store, sr_audit_search(view, filters, &last, request->until, blocks, err), err));
+    if (blocks->size == 0 && last < request->after) {
+        return sr_err_set(err, SR_INVALID, "the audit log ends before this entry");
+    }
     if (!sr_call_reserve(call, blocks->size)) {
         return sr_err_set(err, SR_LIMIT, "too many responses are waiting to be sent");
     }
@@ -125,7 +131,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
      handle_audit_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
-     handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | AUDITED},
+     handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | AUDITED | LINEARIZABLE},
     {0},
 };
 

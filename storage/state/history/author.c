@@ -2,7 +2,8 @@
  *
  * Bisects the audit log, whose entries have the store's revision after their operation. The first
  * entry with a revision is that of the write which created it, unless auditing was off then, or the
- * entry has been pruned. So it counts only if it is a successful write.
+ * entry has been pruned. So it counts only if it is a successful write, and not the oldest entry:
+ * that can be a later deletion which matched no key.
  */
 #include "storage/state/history/author.h"
 
@@ -17,6 +18,7 @@ enum { VERSION_AUTHOR = 5, VERSION_ON_BEHALF_OF, VERSION_PURPOSE };
  * transaction can fill several entries. */
 struct match {
     uint64_t revision;
+    uint64_t oldest; /* the number of the log's first entry */
     bool is_found;
     bool is_write; /* `entry` names the author */
     bool is_final; /* no later entry can */
@@ -45,7 +47,8 @@ static void visit(void *arg, const struct sr_audit_entry *entry)
     }
     bool continues =
         sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("txn.continued"));
-    bool belongs = entry->revision == match->revision && (!match->is_found || continues);
+    bool belongs = entry->revision == match->revision &&
+                   (match->is_found ? continues : entry->number != match->oldest);
     match->is_found = true;
     match->is_write = belongs && is_write(entry);
     match->is_final = match->is_write || !belongs;
@@ -58,7 +61,7 @@ static int read_block(struct sr_audit_cursor *cursor, uint64_t after, struct mat
 {
     SR_TRY(sr_audit_seek(cursor, after, err));
 
-    *match = (struct match){.revision = match->revision};
+    *match = (struct match){.revision = match->revision, .oldest = cursor->span.base.number + 1};
     SR_TRY(sr_audit_next(cursor, ret, err));
     return sr_audit_block_each(ret, visit, match, err);
 }

@@ -2,8 +2,11 @@
 """Tests that an audit log near its size budget moves to the backup targets and stays searchable."""
 
 import contextlib
+import fcntl
 import os
+import pathlib
 import shutil
+import subprocess
 
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
@@ -12,7 +15,7 @@ from harness.admin import metric, page
 from harness.audit.cluster import INCOMPLETE, configure, now, search, status, verify
 from harness.audit.report import Report, wait_report
 from harness.backup.restore import BackedUpCluster, listing
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import Command, cli_json
 
 BUDGET = 512 * 1024
@@ -125,6 +128,27 @@ def test_moved_entries_are_searched_verified_and_restored(deployment):
     assert verify(cluster, "--from", f"file://{deployment.second}", "--recovery-key", deployment.key)[0]["first"] == 1
 
 
+def test_moves_do_not_interrupt_the_verification_of_segments(deployment):
+    cluster = deployment.cluster
+    fill(cluster)
+    wait_shrunk(cluster)
+    cluster.apply_policy({"audit.budget_bytes": 1 << 30})
+    for index in deployment.target.glob("audit/*/*.sri"):  # the warning about them blocks on a full pipe
+        index.unlink()
+    reader, writer = os.pipe()
+    os.write(writer, b" " * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
+    with subprocess.Popen([STRONGROOM, "audit", "verify", *deployment.source], env=cluster.environment(), stderr=writer) as slow, \
+            open(reader) as errors:
+        os.close(writer)
+        wait_for(lambda: "pipe_w" in pathlib.Path(f"/proc/{slow.pid}/wchan").read_text(), "the command to block")
+        first = status(cluster)["log"]["first"]
+        cluster.apply_policy({"audit.budget_bytes": BUDGET})
+        fill(cluster)
+        wait_for(lambda: status(cluster)["log"]["first"] > first, "another move")
+        error = errors.read().strip()
+    assert slow.returncode == 0, error
+
+
 def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     cluster = deployment.cluster
     obstacle = deployment.second / "audit"
@@ -180,6 +204,23 @@ def moved(tmp_path_factory):
         site.segments = [path for path in segments(site.target) if last_of(path) < status(cluster)["log"]["first"]]
         shutil.copytree(site.target / "audit", site.path / "intact")
         yield site
+
+
+def test_a_deletion_without_effect_does_not_replace_a_moved_author(moved):
+    assert [one.get("author") or None for one in cli_json(moved.cluster, "history", "person/1/a")] == [None]
+
+
+def test_a_follower_skips_moved_entries_only_on_request(moved, tmp_path):
+    cluster, cursor = moved.cluster, tmp_path / "cursor"
+    base = status(cluster)["log"]["first"] - 1
+    assert f"entries 1 to {base} " in audit(cluster, "search", "--cursor", cursor, code=1).stderr
+    cursor.write_text(f"1:{'0' * 64}")
+    assert "continue with --after" in audit(cluster, "search", "--cursor", cursor, code=1).stderr
+    assert search(cluster, "--cursor", cursor, "--after", str(base))[0]["entry"] == base + 1
+    with Command(cluster).start("audit", "search", "--follow") as follower:
+        follower.stdout.read(1)
+        follower.terminate()
+        assert b"NOT included" in follower.communicate(timeout=WAIT_TIMEOUT_S)[1]
 
 
 def last_of(segment):

@@ -102,6 +102,7 @@ def test_a_report_that_a_move_overtakes_starts_again(indexed):
     with Interceptor(indexed.nodes[0]) as proxy:
         proxy.on_response = overtake
         assert Report(indexed, *words, "--endpoints", proxy.tls_endpoint)["Calls"] == Report(indexed, *words)["Calls"]
+        assert sum(request.path.endswith("Audit/Status") for request in proxy.requests) == 2
 
 
 def test_a_future_entry_does_not_disable_the_index(one_node):
