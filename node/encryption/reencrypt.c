@@ -29,7 +29,7 @@
 /* Entries applied at a time. A copy that lags by fewer has caught up. */
 #define BATCH_ENTRIES     4
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
-/* A snapshot reader has a time limit. The copy runs fast enough to need at most half of it. */
+/* The copy holds back compaction and the log, so it runs fast enough to end within this time. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
 #define CATCH_UP_NS_MAX  (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 

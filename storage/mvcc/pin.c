@@ -2,8 +2,8 @@
  *
  * Implements pins, which protect versions while a reader works through the state in several
  * batches, each with its own view. While a pin is held, compaction pauses and expired request IDs
- * are not deleted. A pin expires after SR_SNAPSHOT_PIN_MS_MAX or when disk space runs low; its
- * owner must then restart.
+ * are not deleted. A pin expires if its reader falls SR_SNAPSHOT_PIN_MS_MAX behind
+ * SR_SNAPSHOT_RATE_MIN, or if it keeps a full database from shrinking. Its owner must then restart.
  *
  *    sr_pin_begin ── waits for a removing transaction, if there is one ──► held ──► sr_pin_end
  *
@@ -31,6 +31,7 @@ int sr_pin_begin(struct sr_store *store, struct sr_pin *pin, struct sr_err *err)
         count++;
     }
     if (count < SR_SNAPSHOT_READERS_MAX) {
+        pin->audit_base = store->durable.audit.base.number;
         pin->next = store->pins;
         store->pins = pin;
         while (store->removing) {
@@ -66,13 +67,35 @@ bool sr_pin_is_expired(struct sr_store *store, const struct sr_pin *pin)
     return expired;
 }
 
-/* Under the mutex. */
-static bool has_unexpired_pin(struct sr_store *store, uint64_t now_ns)
+void sr_pin_extend(struct sr_store *store, struct sr_pin *pin, size_t bytes)
 {
+    uint64_t now_ns = sr_clock_monotonic_ns();
+
+    pthread_mutex_lock(&store->mutex);
+    uint64_t since_ns =
+        pin->since_ns + bytes * UINT64_C(1000000000) / (uint64_t)SR_SNAPSHOT_RATE_MIN;
+    pin->since_ns = (int64_t)(now_ns - since_ns) > 0 ? since_ns : now_ns;
+    pthread_mutex_unlock(&store->mutex);
+}
+
+/* Whether @pin holds back a compaction, or more than routine pruning: 1 % of the audit log. If not,
+ * its snapshot may be the only way to a larger disk. Under the mutex. */
+static bool blocks_removal(const struct sr_store *store, const struct sr_pin *pin)
+{
+    const struct sr_state *state = &store->published;
+    return state->compact_revision > atomic_load(&store->compacted_to) ||
+           state->audit.base.number - pin->audit_base >
+               (state->audit.head.number - pin->audit_base) / 100;
+}
+
+/* Under the mutex. */
+static bool has_unexpired_pin(struct sr_store *store)
+{
+    uint64_t now_ns = sr_clock_monotonic_ns(); /* not before that of any pin */
     bool any = false;
 
     for (struct sr_pin *pin = store->pins; pin != NULL; pin = pin->next) {
-        if (atomic_load(&store->is_database_full) ||
+        if ((atomic_load(&store->is_database_full) && blocks_removal(store, pin)) ||
             now_ns - pin->since_ns > (uint64_t)SR_SNAPSHOT_PIN_MS_MAX * 1000000u) {
             pin->expired = true;
         }
@@ -83,23 +106,21 @@ static bool has_unexpired_pin(struct sr_store *store, uint64_t now_ns)
 
 bool sr_pin_any_held(struct sr_store *store)
 {
-    uint64_t now_ns = sr_clock_monotonic_ns();
     bool any;
 
     pthread_mutex_lock(&store->mutex);
-    any = has_unexpired_pin(store, now_ns);
+    any = has_unexpired_pin(store);
     pthread_mutex_unlock(&store->mutex);
     return any;
 }
 
 bool sr_pin_remove_begin(struct sr_store *store)
 {
-    uint64_t now_ns = sr_clock_monotonic_ns();
     bool removing;
 
     pthread_mutex_lock(&store->mutex);
     sr_check(!store->removing);
-    removing = !has_unexpired_pin(store, now_ns);
+    removing = !has_unexpired_pin(store);
     store->removing = removing;
     pthread_mutex_unlock(&store->mutex);
     return removing;

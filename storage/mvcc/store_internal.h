@@ -47,7 +47,8 @@ struct sr_compaction {
 /* While a pin is held, nothing is removed from LMDB (pin.c). It is embedded in its owner. */
 struct sr_pin {
     struct sr_pin *next;
-    uint64_t since_ns;
+    uint64_t since_ns;   /* its start, plus the time that sr_pin_extend has added */
+    uint64_t audit_base; /* the last pruned entry at its start */
     bool expired;
 };
 
@@ -113,7 +114,8 @@ struct sr_store {
      * reopened. */
     _Atomic int64_t compacting_to;
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
-    _Atomic uint64_t quota_bytes; /* see sr_store_set_quota */
+    _Atomic uint64_t compaction_batches; /* as of the last flush */
+    _Atomic uint64_t quota_bytes;        /* see sr_store_set_quota */
     _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
     _Atomic int64_t request_count;       /* sr_requests_count after the last command */
     /* Each change of an index entry has a sequence number, from 1 at the open (entries.h). */
@@ -243,6 +245,8 @@ int sr_view_failed(struct sr_view *view, struct sr_err *err);
 /* pin.c: any thread. Waits until no transaction is removing versions. SR_LIMIT. */
 int sr_pin_begin(struct sr_store *store, struct sr_pin *pin, struct sr_err *err);
 void sr_pin_end(struct sr_store *store, struct sr_pin *pin);
+/* Gives the owner of @pin the time to pass on @bytes that it has read. */
+void sr_pin_extend(struct sr_store *store, struct sr_pin *pin, size_t bytes);
 /* Whether versions may have been removed despite @pin. Call it while a view is open. */
 bool sr_pin_is_expired(struct sr_store *store, const struct sr_pin *pin);
 /* Flush thread: whether a valid pin exists. Pins that are over a bound expire here. */

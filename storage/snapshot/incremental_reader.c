@@ -398,6 +398,7 @@ int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_s
     ret->number = after.chunk;
     after.chunk++;
     after.bytes += ret->data.size;
+    sr_pin_extend(reader->store, &reader->pin, ret->data.size);
     reader->position = after;
     advance_step(reader, &after);
     ret->last = reader->step == STEP_END;

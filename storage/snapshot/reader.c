@@ -417,6 +417,7 @@ int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapsho
     ret->last = after.revision == SR_SNAPSHOT_END;
     after.chunk++;
     after.bytes += ret->data.size;
+    sr_pin_extend(reader->store, &reader->pin, ret->data.size);
     reader->position = after;
     return SR_OK;
 }

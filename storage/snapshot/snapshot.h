@@ -77,8 +77,8 @@ struct sr_snapshot_info {
 };
 
 /* Starts reading a snapshot of @store as of its last flush. Compaction and the removal of expired
- * request IDs pause until the reader is closed, SR_SNAPSHOT_PIN_MS_MAX has passed, or the disk
- * reaches its reserve. In the last two cases, or if an erasure destroys a subject key before the
+ * request IDs pause until the reader is closed, or its pin expires (storage/mvcc/pin.c). In the
+ * latter case, or if an erasure destroys a subject key before the
  * subject keys have been read, the reader returns SR_REJECTED and the snapshot must restart at a
  * later index. SR_NOT_FOUND: nothing is flushed yet. SR_LIMIT: too many views or readers; retry
  * later. Any other error means that the store failed. */

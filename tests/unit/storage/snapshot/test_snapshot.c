@@ -350,6 +350,56 @@ static void a_readers_pin_expires(void **state)
     stream_free(stream);
 }
 
+static void a_reader_earns_time_by_its_progress(void **state)
+{
+    struct fixture *source = *state;
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    struct sr_err err = {0};
+    fill(source, 5, 200);
+    fixture_flush(source);
+    fixture_ok(sr_snapshot_reader_open(source->store, &reader, &err), &err);
+    struct sr_pin *pin = source->store->pins;
+    const uint64_t limit_ns = (SR_SNAPSHOT_PIN_MS_MAX + 1) * 1000000u;
+    uint64_t since_ns = pin->since_ns -= limit_ns;
+    fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+    assert_int_equal(pin->since_ns - since_ns, chunk.data.size * UINT64_C(1000000000) >> 20);
+    sr_pin_extend(source->store, pin, (size_t)10 << 30);
+    assert_true(sr_pin_any_held(source->store));
+    /* It cannot save time for a later stall. */
+    pin->since_ns -= limit_ns;
+    assert_false(sr_pin_any_held(source->store));
+    sr_snapshot_reader_close(reader);
+}
+
+static void a_full_database_cancels_only_readers_that_block_a_removal(void **state)
+{
+    struct fixture *source = *state;
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_err err = {0};
+    fill(source, 5, 200);
+    sr_store_set_quota(source->store, 1);
+    fixture_finish_compaction(source);
+    assert_false(sr_store_has_space(source->store));
+    fixture_ok(sr_snapshot_reader_open(source->store, &reader, &err), &err);
+    (void)apply(source, put_text("k", "v"));
+    fixture_flush(source);
+    assert_true(sr_pin_any_held(source->store));
+    (void)apply(source, compact(sr_store_revision(source->store)));
+    fixture_finish_compaction(source);
+    assert_false(sr_pin_any_held(source->store));
+    sr_snapshot_reader_close(reader);
+
+    fixture_ok(sr_snapshot_reader_open(source->store, &reader, &err), &err);
+    struct sr_audit_span *audit = &source->store->published.audit;
+    audit->head.number = 1000;
+    audit->base.number = 1;
+    assert_true(sr_pin_any_held(source->store));
+    audit->base.number = 100;
+    assert_false(sr_pin_any_held(source->store));
+    sr_snapshot_reader_close(reader);
+}
+
 /* The position comes from another node, so an invalid one must be rejected without side effects. */
 static void an_invalid_position_is_rejected(void **state)
 {
@@ -829,6 +879,8 @@ int main(void)
         commands_test(all_nodes_at_one_point_make_the_same_snapshot),
         commands_test(a_snapshot_is_unaffected_by_later_writes),
         commands_test(a_readers_pin_expires),
+        commands_test(a_reader_earns_time_by_its_progress),
+        commands_test(a_full_database_cancels_only_readers_that_block_a_removal),
         commands_test(an_invalid_position_is_rejected),
         commands_test(the_number_of_readers_is_limited),
         commands_test(a_snapshot_finishes_while_the_index_lags),
