@@ -212,8 +212,8 @@ log:
 #   # larger sectors do it slowly. If log syncs are slow, try true.
 #   log_buffered_io: false
 #   # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
-#   # uses neither memory nor disk. Default: 1 TiB, or less, with a warning, if the address space is smaller.
-#   # max_db_bytes: 1099511627776
+#   # uses neither memory nor disk. Default: 8 TiB, or less, with a warning, if the address space is smaller.
+#   # max_db_bytes: 8796093022208
 #   # Applied changes are buffered in memory, and flushed in one transaction at this many entries, 16 to
 #   # 1000000, or after 2s. Until then the Raft log makes them durable.
 #   memtable_entries: 25000

@@ -152,6 +152,7 @@ static void finish_flush(struct flush *flush)
     sr_check(flush->txn == NULL);
     store->compaction = flush->compaction;
     atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
+    atomic_store(&store->compaction_batches, store->compaction.batches);
     atomic_store(&store->compaction_pending, compacting && flush->may_remove);
     if (memtable != NULL) {
         sr_index_buffer_fill(store, memtable);

@@ -2,7 +2,7 @@
  *
  * Decides whether the store has space for puts, and for audited reads.
  *
- *   limit = the least of: the quota, the size of LMDB's map, and file + free disk - reserve
+ *   limit = the least of: the quota, most of LMDB's map, and file + free disk - reserve
  *
  * The limit is compared with the bytes in use, so free pages inside the file count as free space.
  */
@@ -67,6 +67,8 @@ static void refresh_sizes(struct sr_store *store)
 
 /* The Raft log cannot use LMDB's free pages. So this fraction of the reserve must be free disk. */
 #define LOG_RESERVE_DIVISOR 4
+/* In a full map, no flush can commit, not even that of a compaction. This fraction stays free. */
+#define MAP_RESERVE_DIVISOR 8
 /* The fraction of the limit that is the default budget of the audit log. */
 #define AUDIT_BUDGET_DIVISOR 2
 
@@ -96,7 +98,8 @@ static uint64_t size_limit(const struct sr_store *store)
 
     sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
     limit = limit > options->disk_reserve_bytes ? limit - options->disk_reserve_bytes : 0;
-    limit = limit < info.me_mapsize ? limit : info.me_mapsize;
+    uint64_t mapped = info.me_mapsize - info.me_mapsize / MAP_RESERVE_DIVISOR;
+    limit = limit < mapped ? limit : mapped;
     uint64_t quota = atomic_load(&store->quota_bytes);
     return quota > 0 && quota < limit ? quota : limit;
 }

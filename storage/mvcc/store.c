@@ -178,6 +178,11 @@ int64_t sr_store_revision(const struct sr_store *store)
     return state_of(store, &store->published).revision;
 }
 
+uint64_t sr_store_compaction_batches(const struct sr_store *store)
+{
+    return atomic_load(&store->compaction_batches);
+}
+
 int64_t sr_store_compacted_to(const struct sr_store *store)
 {
     return atomic_load(&store->compacted_to);

@@ -42,7 +42,7 @@ struct sr_store_options {
     uint64_t member_id;
     bool must_exist;   /* reject an empty database, which means data loss */
     bool is_read_only; /* the open changes nothing; only reads may follow. Needs must_exist */
-    size_t map_bytes;  /* LMDB's map; 0: 1 TiB, 16 GiB under AddressSanitizer */
+    size_t map_bytes;  /* LMDB's map; 0: 8 TiB, 16 GiB under AddressSanitizer */
     size_t memtable_entries_max;     /* 0: SR_MEMTABLE_ENTRIES_MAX */
     size_t memtable_bytes_max;       /* 0: SR_MEMTABLE_BYTES_MAX */
     size_t index_buffer_entries_max; /* 0: SR_INDEX_BUFFER_ENTRIES_MAX */
@@ -107,6 +107,8 @@ int64_t sr_store_revision(const struct sr_store *store);
 int64_t sr_store_compact_revision(const struct sr_store *store); /* -1: never compacted */
 /* The revision up to which compaction has removed old versions from this node's database. */
 int64_t sr_store_compacted_to(const struct sr_store *store);
+/* Changes whenever compaction may have removed versions, also below that revision. */
+uint64_t sr_store_compaction_batches(const struct sr_store *store);
 /* Whether there is space for puts, on the disk or in free pages of the file, and within the quota.
  * The flush thread keeps this up to date. */
 bool sr_store_has_space(const struct sr_store *store);

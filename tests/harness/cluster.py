@@ -23,7 +23,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
 STRONGROOMD = BUILD / "node" / "strongroomd"
 STRONGROOM = BUILD / "client" / "strongroom"
-UNSTABLE_KEYS = ("index_buffer_entries", "log_buffered_io", "log_segment_bytes", "memtable_bytes", "memtable_entries",
+UNSTABLE_KEYS = ("index_buffer_entries", "log_buffered_io", "log_segment_bytes", "max_db_bytes", "memtable_bytes", "memtable_entries",
                  "sweep_min_subjects")
 
 # These only bound how long a failing test takes. A test has a deadline of its own only if that is its subject.

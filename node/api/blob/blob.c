@@ -16,8 +16,6 @@
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/source.h"
 
-#define UPLOAD_SPACE_PERCENT 95
-
 /* ---- Uploads ---- */
 
 static const char *owner_of(const struct sr_call *call, const Strongroom__Caller *caller)
@@ -40,15 +38,9 @@ bool api_resolve_blobs(struct sr_api *api, struct api_pending *pending,
     return status == SR_OK;
 }
 
-/* Large uploads stop before the database is full. Otherwise one that cannot fit would stop all
- * writes until the next compaction. */
 static bool has_space_at(struct sr_api *api, uint64_t offset)
 {
-    const struct sr_space space = sr_store_space(api->env->store);
-    int64_t limit = space.capacities[SR_RESOURCE_DATABASE];
-    return api_accepts_puts(api) &&
-           (offset == 0 || limit == 0 ||
-            space.totals[SR_RESOURCE_DATABASE] < limit / 100 * UPLOAD_SPACE_PERCENT);
+    return api_accepts_puts(api) && (offset == 0 || !sr_store_is_nearly_full(api->env->store));
 }
 
 static enum sr_api_error validate(struct sr_api *api,

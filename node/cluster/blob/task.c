@@ -42,10 +42,10 @@ void sr_blob_task_tick(struct sr_blob_task *task, const struct sr_controller_loo
     task->uploads.is_of_uploads = true;
     (void)step(task, &task->uploads, node);
     uint64_t now_ms = sr_clock_monotonic_ms();
-    int64_t compacted = sr_store_compacted_to(node->store);
-    if (!task->is_scanning && (now_ms >= task->next_pass_ms || compacted != task->compacted)) {
+    uint64_t batches = sr_store_compaction_batches(node->store);
+    if (!task->is_scanning && (now_ms >= task->next_pass_ms || batches != task->batches)) {
         task->is_scanning = true;
-        task->compacted = compacted;
+        task->batches = batches;
         task->next_pass_ms = now_ms + PASS_INTERVAL_MS;
     }
     while (task->is_scanning && sr_clock_monotonic_ms() < now_ms + ROUND_MS) {

@@ -13,7 +13,7 @@ struct sr_blob_task {
     struct sr_blob_scan uploads;
     struct sr_blob_scan parts;
     bool is_scanning;      /* the parts */
-    int64_t compacted;     /* sr_store_compacted_to when the last pass began */
+    uint64_t batches;      /* sr_store_compaction_batches when the last pass began */
     uint64_t next_pass_ms; /* monotonic; a compaction starts it earlier */
 };
 

@@ -9,6 +9,7 @@
 #include "base/secret.h"
 #include "proto/command.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/policy/diff.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
@@ -93,7 +94,7 @@ static void advance_indexes(const struct sr_controller_loop_options *node)
     uint64_t until_ms = sr_clock_monotonic_ms() + INDEX_ROUND_MS;
     while (sr_clock_monotonic_ms() < until_ms) {
         SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
-        bool has_space = sr_store_has_space(node->store) &&
+        bool has_space = sr_store_has_space(node->store) && !sr_store_is_nearly_full(node->store) &&
                          (sr_store_alarms(node->store) & SR_ALARM_NO_PUTS) == 0;
         if (sr_index_unfinished(state, has_space) == NULL ||
             propose(node->proposer, node->config->name,

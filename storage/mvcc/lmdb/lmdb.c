@@ -25,7 +25,7 @@
 #include "storage/mvcc/lmdb/pages.h"
 
 #define TABLES_MAX     16
-#define MAP_BYTES      ((size_t)1 << 40)
+#define MAP_BYTES      ((size_t)1 << 43)
 #define MAP_BYTES_ASAN ((size_t)1 << 34)
 #define MAP_BYTES_MIN  ((size_t)1 << 31)
 #define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, purge */

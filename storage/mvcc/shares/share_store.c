@@ -15,7 +15,9 @@
 
 #define META_NAME "shares"
 /* An account is large from this fraction of one of its limits. */
-#define LARGE_DIVISOR 16
+#define LARGE_DIVISOR       16
+
+#define NEARLY_FULL_PERCENT 95
 
 struct sr_shares *sr_store_shares(const struct sr_store *store)
 {
@@ -60,6 +62,13 @@ struct sr_space sr_store_space(struct sr_store *store)
     add_unflushed(&space, store->frozen);
     pthread_mutex_unlock(&store->mutex);
     return space;
+}
+
+bool sr_store_is_nearly_full(struct sr_store *store)
+{
+    const struct sr_space space = sr_store_space(store);
+    int64_t limit = space.capacities[SR_RESOURCE_DATABASE];
+    return limit > 0 && space.totals[SR_RESOURCE_DATABASE] >= limit / 100 * NEARLY_FULL_PERCENT;
 }
 
 static bool is_large(const struct sr_share *share)

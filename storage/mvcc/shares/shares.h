@@ -140,6 +140,9 @@ void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t
 struct sr_shares *sr_store_shares(const struct sr_store *store);
 /* Measures the resources of @store, including what is not flushed yet. */
 struct sr_space sr_store_space(struct sr_store *store);
+/* Whether the rest of the database is kept for records. Large uploads and index builds stop then,
+ * because one that cannot fit would stop all puts and audited reads. */
+bool sr_store_is_nearly_full(struct sr_store *store);
 
 /* Returns the apply time that @share is charged for each byte that it writes. Any thread. */
 int64_t sr_share_byte_ns(const struct sr_share *share);

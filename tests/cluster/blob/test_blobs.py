@@ -274,6 +274,18 @@ def test_a_retained_version_keeps_its_chunks(web):
     assert (web.get(f"care/a?revision={revision}"), web.get(f"inbox?revision={revision}")) == (DATA, 400)
 
 
+def test_the_end_of_a_retention_deletes_chunks_without_a_new_compaction(web):
+    cluster = web.node.cluster
+    cluster.apply_policy({"storage.retention": [{"keys": "care/", "period": "8y"}]})
+    for key in "care/a", "inbox":
+        web.put(key, b"letter")
+        web.call("kv/deleterange", key=key.encode())
+    web.compact()
+    collected = wait_for(lambda: search(cluster, "--operation", "blob.collect"), "the inbox's chunk to be deleted")
+    cluster.apply_policy({"storage.retention": None})
+    wait_for(lambda: len(search(cluster, "--operation", "blob.collect")) > len(collected), "the other chunk to be deleted")
+
+
 def test_an_upload_survives_the_loss_of_the_leader(tmp_path):
     def parts():
         yield DATA

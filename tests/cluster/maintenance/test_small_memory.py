@@ -113,7 +113,7 @@ def test_a_delete_in_batches_passes_any_history(node):
 
 
 def test_a_small_address_space_limits_only_the_size_of_the_database(one_node):
-    """39 bits, as on some arm64 kernels, cannot hold the default map of 1 TiB."""
+    """39 bits, as on some arm64 kernels, cannot hold the default map of 8 TiB."""
     node = one_node.nodes[0]
     node.prefix = ["prlimit", f"--as={1 << 39}"]
     one_node.start()

@@ -14,11 +14,14 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness import messages
 from harness.admin import admin, metric
 from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S, ROOT, wait_for
 from harness.consistency import wait_equal
+from harness.erasure.cluster import erase, rejection, send
 from harness.faults import disk
+from harness.faults.clock import wait_rounds
 from harness.faults.disk import MIB, Disk
 from harness.faults.space import EXCEEDED, get, put, rejects_puts
 from harness.initialized import Initialized  # noqa: F401
@@ -63,6 +66,16 @@ def fill_with_history(node):
             assert error.details() == EXCEEDED
             return
     pytest.fail("the database has no limit")
+
+
+def fill_nearly(node, ratio):
+    """Writes history, and sets a quota of which the database then uses this ratio."""
+    for _ in range(12):
+        assert put(node, "history", os.urandom(MIB)) is None
+    wait_for(lambda: metric(node, "db_in_use_bytes") > 12.5 * MIB, "the last flush")
+    quota = int(metric(node, "db_in_use_bytes") / ratio)
+    node.cluster.apply_policy({"storage.quota_bytes": quota})
+    wait_for(lambda: metric(node, "db_limit_bytes") == quota, "the quota")
 
 
 def leave_free(node, size):
@@ -123,6 +136,58 @@ def test_raising_the_quota_or_deleting_data_clears_the_alarm(one_node):
     one_node.etcdctl("del", "history")
     compact(one_node)
     wait_for_puts(node)
+
+
+def test_compaction_recovers_a_database_of_the_maximum_size(one_node):
+    node = start_alone(one_node, max_db_bytes=64 * MIB)
+    fill_with_history(node)
+    compact(one_node)
+    wait_for_puts(node)
+
+
+def test_an_erasure_frees_retained_history_in_a_full_database(one_node):
+    node = one_node.nodes[0]
+    node.subjects, node.grace_period_ms, node.administrators = ["person/*/"], None, ["root", "app"]
+    one_node.pki.client("root")
+    start_alone(one_node, quota_bytes=2 * MIB)
+    one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "8y"}]})
+    wait_for(lambda: put(node, "person/1/plan", os.urandom(MIB // 2)), "a full database")
+    wait_for(lambda: metric(node, 'cluster_alarms{alarm="NOSPACE"}') == 1, "the alarm")
+    erase(one_node, "person/1/")
+    one_node.strongroom("erase", "person/1/", "--confirm", "--yes", "--reason", "checked", client="root")
+    compact(one_node)
+    wait_for_puts(node)
+
+
+def test_a_bulk_erasure_leaves_space_for_records(one_node):
+    node = one_node.nodes[0]
+    node.subjects, node.grace_period_ms, node.administrators = ["person/*/"], None, ["root", "app"]
+    one_node.pki.client("root")
+    start_alone(one_node)
+    fill_nearly(node, 0.985)
+    erase(one_node, "person/1/")
+    assert rejection(node, messages.EraseRequest(subject=b"person/2/", reason="due")) == EXCEEDED
+    assert put(node, "probe") is None
+    one_node.strongroom("erase", "person/1/", "--confirm", "--yes", "--reason", "checked", client="root")
+    erase(one_node, "person/2/")
+
+
+def test_an_index_build_leaves_space_for_records(one_node):
+    node = one_node.nodes[0]
+    node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "1s"}
+    start_alone(one_node)
+    for group in range(20):  # more than the step that Create takes itself
+        send(node, messages.TxnRequest(success=[{"request_put": {"key": b"person/%d/%d" % (group, i)}} for i in range(100)]))
+    fill_nearly(node, 0.952)
+
+    def states():
+        return [index.state for index in send(node, messages.IndexListRequest()).indexes]
+
+    send(node, messages.IndexCreateRequest(name="waiting", keys="person/", field="id"))
+    wait_rounds(node)
+    assert states() == [messages.IndexStatus.BUILDING] and put(node, "probe") is None
+    compact(one_node)
+    wait_for(lambda: states() == [messages.IndexStatus.READY], "the build")
 
 
 def test_members_defragment_one_at_a_time(cluster):
