@@ -405,6 +405,25 @@ static const char *reason_to_wait(const struct plan *plan)
                : NULL;
 }
 
+/* Counts the acceptors to which the responding ones are a majority. Each uses its own membership.
+ */
+static size_t count_agreeing(const struct sr_statuses *acceptors)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < acceptors->count; i++) {
+        const Strongroom__Membership *membership = acceptors->of[i]->membership;
+        const Strongroom__MemberInfo *self =
+            sr_cluster_member(membership, acceptors->of[i]->header->member_id);
+        size_t known = 0;
+        for (size_t j = 0; self != NULL && j < acceptors->count; j++) {
+            known += sr_is_acceptor(membership, self->region, acceptors->of[j]->header->member_id);
+        }
+        count +=
+            self != NULL && known > sr_count_acceptors(membership, self->region, acceptors) / 2;
+    }
+    return count;
+}
+
 /* Returns why the nodes would reject a promotion, or NULL. */
 static const char *reason_to_reject(const struct plan *plan)
 {
@@ -423,7 +442,11 @@ static const char *reason_to_reject(const struct plan *plan)
                    : "a real promotion is already decided, so this cannot be a rehearsal";
     }
     if (are_enough(plan, view->acceptors.count)) {
-        return NULL;
+        return decided != NULL || plan->run->allows_minority ||
+                       are_enough(plan, count_agreeing(&view->acceptors))
+                   ? NULL
+                   : "some standbys missed a change of the membership: if no member that is down "
+                     "can have been promoted, use --i-know-they-are-gone";
     }
     return sr_region_has_voters(view->newest->membership, view->region)
                ? "this region has the voters, but no majority: to fail over to another region, "

@@ -241,6 +241,23 @@ def test_the_operator_chooses_if_another_region_is_ahead(make):
     assert records(s1) == {b"late": b"1"}
 
 
+def test_a_promotion_explains_that_a_standby_missed_a_switchover(make):
+    cluster = make(["primary"], ["secondary", "third"]).cluster
+    n1, s1, s2 = cluster.nodes
+    cluster.start()
+    assert s2.stop() == 0
+    cluster.strongroom("cluster", "switchover", "--region", "secondary")
+    put(s1, b"late", b"1")
+    replicate(cluster, [n1])
+    s1.kill()
+    s2.start()
+    wait_leaderless([n1, s2])
+    assert "missed a change" in rejected_promotion(cluster, "--wait-timeout", "20", nodes=[n1])
+    promote(cluster, "--i-know-they-are-gone", nodes=[n1])
+    cluster.strongroom("member", "wait", s2.name, nodes=[n1])
+    assert records(n1) == {b"late": b"1"}
+
+
 def test_an_adoption_skips_a_target_that_only_the_old_region_used(make):
     deployment = make(["primary"], ["secondary"])
     cluster, (n1, s1) = deployment.cluster, deployment.nodes
