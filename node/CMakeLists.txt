@@ -16,7 +16,7 @@ add_subdirectory(admin)
 add_subdirectory(seal)
 
 add_library(sr_daemon OBJECT bootstrap.c clock_check.c main_loop.c crash.c main.c memory.c node.c preflight.c promotion.c reload.c
-    removal_check.c restart_check.c services.c shutdown.c storage.c systemd.c tls.c)
+    member_checks.c restart_check.c services.c shutdown.c storage.c systemd.c tls.c)
 target_link_libraries(sr_daemon PUBLIC
     sr_seal sr_backup_manager sr_rotation sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
 add_executable(strongroomd)

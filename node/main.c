@@ -150,6 +150,8 @@ static int exit_code(const char *what, const struct sr_err *err)
     const char *hint = NULL;
     if (err->status == SR_REMOVED) {
         code = EXIT_REMOVED;
+    } else if (err->status == SR_EXISTS) {
+        code = EXIT_CONFIG; /* a restart would succeed as soon as the other cluster is down */
     } else if (err->status == SR_SUPERSEDED) {
         code = EXIT_REMOVED;
         hint = "review its last writes with strongroom node export-lost, and make it a standby of "

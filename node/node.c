@@ -25,6 +25,7 @@
 #include "node/cluster/join_server.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/needs_check.h"
+#include "node/member_checks.h"
 #include "node/net/descriptors.h"
 #include "node/node_internal.h"
 #include "node/reload.h"
@@ -267,6 +268,7 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     start_snapshots(node);
     node->backups = sr_backup_manager_new(node->config, &node->dir, node->store, &node->origins);
     SR_TRY(start_consensus(node, err));
+    SR_TRY(sr_first_member_check(node->config, &node->dir, node->store, err));
     start_controller(node);
     start_scrubber(node);
     start_restart_check(node);

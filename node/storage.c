@@ -14,7 +14,7 @@
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
 #include "node/failover/startup.h"
-#include "node/removal_check.h"
+#include "node/member_checks.h"
 #include "proto/budgets.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/state.h"

@@ -28,6 +28,7 @@ struct membership_builder {
     Strongroom__MemberInfo *reserved[SR_MEMBERS_MAX];
     Strongroom__MemberInfo member; /* the new version of the member that changes */
     Strongroom__MemberInfo switched[SR_MEMBERS_MAX]; /* those of a switchover */
+    Strongroom__MemberInfo switched_slots[SR_MEMBERS_MAX];
     Strongroom__AlarmInfo alarm;
     Strongroom__Rehearsal rehearsal;
     uint64_t dismissed[SR_DISMISSED_MAX];
@@ -428,6 +429,14 @@ static enum sr_api_error apply_switchover(struct membership_builder *builder, co
         member->standby = !votes;
         builder->members[i] = member;
     }
+    for (size_t i = 0; i < builder->membership.n_reserved; i++) {
+        Strongroom__MemberInfo *slot = &builder->switched_slots[i];
+        *slot = *builder->membership.reserved[i];
+        slot->standby = slot->region[0] != 0 && strcmp(slot->region, region) != 0;
+        slot->voter = !slot->standby;
+        builder->reserved[i] = slot;
+    }
+    builder->membership.reserved = builder->reserved;
     return has_standby || !builder->changed ? SR_API_NONE : SR_API_REGION_NO_STANDBY;
 }
 

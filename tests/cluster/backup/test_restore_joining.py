@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the other configured nodes join a restored one (decision 0121)."""
 
+import contextlib
 import json
 import shutil
 import subprocess
@@ -61,3 +62,40 @@ def test_a_restore_in_the_standby_region_swaps_the_roles(tmp_path):
         cluster.still_serves()
     finally:
         cluster.close()
+
+
+def test_a_second_restored_node_does_not_start(tmp_path):
+    deployment = BackedUpCluster(tmp_path, size=2)
+    with contextlib.closing(deployment.cluster) as cluster:
+        first, second = cluster.nodes
+        cluster.start()
+        deployment.wait_backed_up()
+        deployment.end()
+        for node in cluster.nodes:
+            cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key)
+        first.start()
+        cluster.wait_leader()
+        for _ in range(2):
+            rejected = second.run_once()
+            assert rejected.returncode == 2 and "n1 runs in another cluster" in rejected.stderr
+        shutil.rmtree(second.data_dir)
+        second.start()
+        cluster.strongroom("member", "wait", second.name)
+        cluster.still_serves()
+
+
+def test_reserved_slots_follow_a_switchover(tmp_path):
+    deployment = BackedUpCluster(tmp_path, size=2, standbys=2)
+    with contextlib.closing(deployment.cluster) as cluster:
+        n1, n2, s1, s2 = cluster.nodes
+        cluster.start()
+        deployment.wait_backed_up()
+        deployment.end()
+        assert deployment.restore().returncode == 0
+        for node in n1, s1, n2, s2:
+            node.start()
+            cluster.wait_leader()
+            cluster.strongroom("member", "wait", node.name)
+            if node is s1:
+                cluster.strongroom("cluster", "switchover", "--region", "secondary")
+        assert {name for name, member in cluster.members()["members"].items() if member["role"] == "standby"} == {"n1", "n2"}
