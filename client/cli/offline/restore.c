@@ -129,6 +129,14 @@ static int fetch_newest_users(struct restore *restore)
     if (status == SR_KEY) {
         restore_print_error("use --keys-recovery-key FILE to specify a newer recovery key");
     }
+    uint64_t owner_id = restore->source.subjects.owner_id;
+    struct sr_err cause = {0};
+    if (status == SR_OK && owner_id != 0 && owner_id != restore->plan->cluster_id &&
+        sr_newest_users_add_holds(restore->plan, &restore->source.subjects, targets_of(restore),
+                                  keys, &restore->newest_users, &cause) != SR_OK) {
+        output_warning("place the legal holds of cluster %016" PRIx64 " again: %s", owner_id,
+                       cause.text);
+    }
     if (restore->keeps_old_users) {
         sr_buf_wipe(&restore->newest_users.users);
         if (status != SR_OK) {
@@ -271,8 +279,8 @@ static void print_created(const struct restore *restore, const struct sr_restore
                       staged->erased, staged->keyless);
     }
     if (restore->source.subjects.drops_keyless) {
-        output_warning("if keys were lost, so were their erasures and requests: repeat those for "
-                       "subjects with values older than their pattern");
+        output_warning("if keys were lost, hidden subjects may be readable again, and so may "
+                       "erased values that are older than their pattern: repeat those erasures");
     }
     print_users(restore, &staged->narrowed);
     output_result(NULL,

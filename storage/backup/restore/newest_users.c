@@ -8,9 +8,11 @@
 #include <string.h>
 
 #include "storage/backup/archive.h"
+#include "storage/backup/signers.h"
 #include "storage/encryption/curves.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental_format.h"
+#include "storage/state/policy/retention_edit.h"
 
 _Static_assert(SR_SNAPSHOT_CHUNK_BYTES_MAX + 3 * SR_ARCHIVE_BLOCK_BYTES <= SR_ARCHIVE_GROUP_BYTES,
                "a reader needs only the first group for the first chunk");
@@ -73,19 +75,50 @@ static int read_users(const struct sr_manifest *manifest, struct sr_reader group
     return copy_users(sr_archive_reader_header(reader)->kind, chunk.data, out, err);
 }
 
-int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
-                          const struct sr_archive_keyring *keys, struct sr_newest_users *out,
-                          struct sr_err *err)
+static int fetch(const struct sr_manifest *newest, struct sr_target *target,
+                 const struct sr_archive_keyring *keys, struct sr_newest_users *out,
+                 struct sr_err *err)
 {
-    const struct sr_manifest *newest = plan->newest;
-    if (newest->body->index <= sr_plan_last(plan)->body->index && !sr_plan_stops_within(plan)) {
-        return SR_OK;
-    }
     SR_AUTO(sr_buf_close) struct sr_buf group = {0};
     SR_TRY_PREFIX(fetch_first_group(target, newest->body, &group, err), err,
                   "read the newest users from %s", newest->body->object);
     SR_TRY_PREFIX(read_users(newest, sr_reader_of(group.data, group.size), keys, out, err), err,
                   "read the newest users from %s", newest->body->object);
+    return SR_OK;
+}
+
+int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
+                          const struct sr_archive_keyring *keys, struct sr_newest_users *out,
+                          struct sr_err *err)
+{
+    if (plan->newest->body->index <= sr_plan_last(plan)->body->index &&
+        !sr_plan_stops_within(plan)) {
+        return SR_OK;
+    }
+    return fetch(plan->newest, target, keys, out, err);
+}
+
+int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subject_source *source,
+                              struct sr_targets targets, struct sr_archive_keyring keys,
+                              struct sr_newest_users *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *successor = NULL;
+    SR_AUTO(sr_newest_users_close) struct sr_newest_users own = {0};
+    SR_AUTO(sr_newest_users_close) struct sr_newest_users later = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf merged = {0};
+    SR_TRY(sr_plan_create_parallel(
+        targets, &(struct sr_restore_options){.cluster_id = source->owner_id}, &successor, err));
+    if (!sr_signers_include(successor->newest, plan->newest->public_key)) {
+        return sr_err_set(err, SR_REJECTED,
+                          "its backups do not show a promotion from the restored cluster");
+    }
+    SR_TRY(fetch(plan->newest, targets.list[0], &keys, &own, err));
+    keys.recovery_private = source->key != NULL ? source->key : keys.recovery_private;
+    SR_TRY(fetch(successor->newest, targets.list[0], &keys, &later, err));
+    struct sr_bytes policy = sr_retention_restore(
+        sr_buf_bytes(&later.policy), sr_buf_bytes(&own.policy), true, INT64_MAX, &merged);
+    sr_buf_wipe(&out->policy);
+    sr_buf_append(&out->policy, policy.data, policy.size);
     return SR_OK;
 }
 

@@ -115,6 +115,7 @@ int sr_plan_create(struct sr_target *target, const struct sr_restore_options *op
 int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
                             struct sr_plan **ret, struct sr_err *err);
 void sr_plan_free(struct sr_plan *plan); /* accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_plan_free, struct sr_plan *);
 
 /* The full backup that the plan starts with. */
 const struct sr_manifest *sr_plan_base(const struct sr_plan *plan);

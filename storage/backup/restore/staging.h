@@ -74,7 +74,7 @@ struct sr_staged_result {
     uint64_t versions;
     uint64_t requests;
     uint64_t erased;  /* records that were deleted, since their subjects are erased */
-    uint64_t keyless; /* likewise, since their keys are lost */
+    uint64_t keyless; /* likewise, since their keys are lost; includes retained versions */
     struct sr_users_narrowed narrowed; /* by options.newest_users */
     uint8_t state_hash[32];
     bool state_hash_is_original; /* the old cluster had the same hash at this revision */

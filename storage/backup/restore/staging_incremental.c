@@ -68,8 +68,8 @@ static void infer_compaction(struct sr_staged *staged, struct sr_bytes key, int6
     int64_t inferred = -1;
     if (sr_purge_marker_keys(key, &end, &(struct sr_interval){0})) {
         inferred = end.size == 0 && revision <= last ? revision : -1;
-    } else if (sr_blob_name_parse(key, &name)) {
-        inferred = name.part == SR_BLOB_REFERENCE && last < revision ? last : -1;
+    } else if (sr_blob_name_parse(key, &name) && name.part == SR_BLOB_REFERENCE) {
+        inferred = last < revision ? last : revision;
     }
     if (inferred > staged->state.compact_revision) {
         staged->state.compact_revision = inferred;

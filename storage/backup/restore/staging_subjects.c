@@ -94,8 +94,9 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
 }
 
 /* Prevents a retention from keeping a version that is erased or has no key. Later versions of its
- * record may be readable, and must stay. */
-static int note_purge(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
+ * record may be readable, and must stay. @is_lost: it has no key, and a later version. */
+static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_lost,
+                      struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(event->view);
     struct sr_version next;
@@ -108,6 +109,11 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, struct
     sr_buf_append_u32(&sweep->to_purge, (uint32_t)event->key.size);
     sr_buf_append_u64(&sweep->to_purge,
                       next.mod_revision != 0 ? (uint64_t)next.mod_revision : INT64_MAX);
+    if (is_lost) {
+        int64_t compacted = INT64_MAX; /* so that all purge markers count */
+        SR_TRY(sr_key_compact_revision(event->view, policy, event->key, &compacted, err));
+        sweep->staged->keyless += compacted < next.mod_revision;
+    }
     return SR_OK;
 }
 
@@ -148,7 +154,9 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
         sweep->staged->keyless += result == SR_KEY;
         sweep->staged->erased += result != SR_KEY;
     }
-    return status == SR_OK || status == SR_NOT_FOUND ? note_purge(sweep, event, err) : status;
+    return status == SR_OK || status == SR_NOT_FOUND
+               ? note_purge(sweep, event, result == SR_KEY && !is_live, err)
+               : status;
 }
 
 static int visit_versions(struct sweep *sweep, struct sr_events *events, struct sr_work *work,
@@ -233,7 +241,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     if (sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
         return sr_err_set(err, SR_CORRUPT,
                           "the subject keys do not decrypt %" PRIu64
-                          " records, and do not show them as erased",
+                          " records or retained versions, and do not show them as erased",
                           sweep->staged->keyless);
     }
     if (sweep->must_compact) {

@@ -147,6 +147,8 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
     record_wipes(promoted.cluster)
     erase(promoted.cluster, "person/2/", "--wait", "0")
     wait_complete(standby, 1)
+    promoted.cluster.strongroom("hold", "place", "person/1/", "--reason", "case 17")
+    promoted.wait_backed_up()
     standby.kill()
     old = primary.stored_cluster_id()
     shutil.rmtree(primary.data_dir)
@@ -154,6 +156,7 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
     restored = promoted.restore("--rehearsal", "--cluster", old, "--at", promoted.before)
     assert restored.returncode == 0, restored.stderr
     assert records(promoted.start()) == {b"person/1/notes": b"right"}
+    assert "case 17" in promoted.cluster.strongroom("hold", "list").stdout
 
 
 def test_a_node_that_has_not_seen_its_fence_can_be_unfenced(promoted):

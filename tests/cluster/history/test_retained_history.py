@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import shutil
 
 import pytest
 
@@ -176,7 +177,9 @@ def one_incremental_backup(deployment):
     deployment.wait_backed_up()
     away = deployment.target.rename(deployment.path / "away")
     yield
+    assert deployment.nodes[0].stop() == 0  # a backup ends at the last flush
     away.rename(deployment.target)
+    deployment.nodes[0].start()
     deployment.wait_backed_up()
 
 
@@ -212,7 +215,8 @@ def test_a_restore_within_a_backup_repeats_an_earlier_purge(deployment):
     assert values(cluster) == ["walk"] and values(cluster, "person/2/plan") == ["walk", "rest"]
 
 
-def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment, tmp_path):
+@pytest.mark.parametrize("compacts_again", [False, True])
+def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment, tmp_path, compacts_again):
     cluster, node = start(deployment)
     (tmp_path / "letter").write_text("dear colleague")
     cluster.strongroom("blob", "put", KEY, "--file", tmp_path / "letter")
@@ -221,6 +225,8 @@ def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment
         send(node, messages.CompactionRequest(revision=replaced))
         wait_for(lambda: deployment.revision() > replaced, "the deletion of the chunks")
         point = put(node, b"lock", b"")
+        if compacts_again:
+            send(node, messages.CompactionRequest(revision=point))
         run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
     restore(deployment, "--at", str(point))
     assert "walk" in cluster.strongroom("export", "--subject", SUBJECT, "--no-audit").stdout
@@ -273,3 +279,21 @@ def test_a_restore_keeps_the_history_that_follows_an_erased_version(deployment):
     deployment.wait_backed_up()
     restore(deployment)
     assert values(cluster) == ["walk", "rest"]
+
+
+def test_a_restore_drops_retained_versions_without_a_key_only_on_request(deployment, tmp_path):
+    cluster, node = start(deployment)
+    put(node, b"person/2/plan", b"rest")
+    deployment.wait_backed_up()
+    assert node.stop() == 0
+    shutil.copytree(deployment.target, tmp_path / "stale")
+    cluster.start()
+    erase(cluster, "person/2/")
+    cluster.strongroom("erase", "person/2/", "--confirm", "--yes", "--reason", "checked", client="root")
+    put(node, KEY.encode(), b"evidence")
+    cluster.strongroom("del", KEY)
+    run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    deployment.wait_backed_up()
+    stale = "--stale-keys", "--keys-from", f"file://{tmp_path}/stale"
+    assert "do not decrypt 1 " in restore_new_cluster(deployment, *stale).stderr
+    assert "1 whose keys are lost" in restore_new_cluster(deployment, *stale, "--drop-keyless").stdout
