@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Probes the other members for what a node cannot tell from its own state.
+ * Probes the other members for what a node cannot determine from its own state.
  */
 #include "node/member_checks.h"
 
