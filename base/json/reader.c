@@ -173,23 +173,36 @@ size_t sr_json_scan(struct sr_json_scan *scan, struct sr_bytes text)
 
 /* ---- Records ---- */
 
-/* Returns how much of @text is within the limits, or 0 if it cannot be an object. */
-static size_t size_within_limits(struct sr_bytes text)
+/* Whether @text begins like an object with a member. Other formats, such as RTF, begin with a brace
+ * too. */
+static bool begins_object(struct sr_bytes text)
+{
+    const char *expected = "{\"";
+    for (size_t at = 0; at < text.size && *expected != 0; at++) {
+        if (text.data[at] == (uint8_t)*expected) {
+            expected++;
+        } else if (!isspace(text.data[at])) {
+            break;
+        }
+    }
+    return *expected == 0;
+}
+
+/* Also false for a NUL byte, which Jansson may skip. */
+static bool is_within_limits(struct sr_bytes text)
 {
     struct sr_json_scan scan = {0};
     size_t tokens = 0;
     for (size_t at = 0; at < text.size; at++) {
         uint8_t byte = text.data[at];
-        if (byte == 0 || (!scan.started && byte != '{' && !isspace(byte))) {
-            return 0;
-        }
         (void)scan_byte(&scan, byte);
         tokens += !scan.in_string && (byte == ',' || byte == '{' || byte == '[');
-        if (scan.depth > SR_JSON_RECORD_DEPTH_MAX || tokens > SR_JSON_RECORD_TOKENS_MAX) {
-            return at + 1;
+        if (byte == 0 || scan.depth > SR_JSON_RECORD_DEPTH_MAX ||
+            tokens > SR_JSON_RECORD_TOKENS_MAX) {
+            return false;
         }
     }
-    return text.size;
+    return true;
 }
 
 bool sr_json_parse_record(struct sr_bytes text, json_t **ret, bool *ret_is_rounded)
@@ -197,24 +210,22 @@ bool sr_json_parse_record(struct sr_bytes text, json_t **ret, bool *ret_is_round
     if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */
         text = (struct sr_bytes){text.data + 3, text.size - 3};
     }
-    const size_t flags = JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL;
-    size_t size = size_within_limits(text);
-    const char *data = size > 0 ? (const char *)text.data : "";
-    json_error_t error;
-    *ret = json_loadb(data, size, flags, &error);
-    *ret_is_rounded = *ret == NULL && json_error_code(&error) == json_error_numeric_overflow;
-    if (*ret_is_rounded) {
-        *ret = json_loadb(data, size, flags | JSON_DECODE_INT_AS_REAL, &error);
-    }
-    if (*ret != NULL || size == 0) {
+    *ret = NULL;
+    *ret_is_rounded = false;
+    if (!begins_object(text)) {
         return true;
     }
-    static const char surrogate[] = "invalid Unicode"; /* it has no code of its own */
-    enum json_error_code code = json_error_code(&error);
-    bool is_rejected = code == json_error_duplicate_key || code == json_error_null_byte_in_key ||
-                       code == json_error_numeric_overflow ||
-                       (code == json_error_premature_end_of_input && size < text.size) ||
-                       strncmp(error.text, surrogate, strlen(surrogate)) == 0;
+    if (!is_within_limits(text)) {
+        return false;
+    }
+    const size_t flags = JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL;
+    const char *data = (const char *)text.data;
+    json_error_t error;
+    *ret = json_loadb(data, text.size, flags, &error);
+    *ret_is_rounded = *ret == NULL && json_error_code(&error) == json_error_numeric_overflow;
+    if (*ret_is_rounded) {
+        *ret = json_loadb(data, text.size, flags | JSON_DECODE_INT_AS_REAL, &error);
+    }
     sr_secret_wipe(error.text, sizeof(error.text));
-    return !is_rejected;
+    return *ret != NULL;
 }

@@ -34,10 +34,11 @@ struct sr_bytes sr_json_large(const struct sr_json_tree *tree, const json_t *val
 #define SR_JSON_RECORD_DEPTH_MAX  64
 #define SR_JSON_RECORD_TOKENS_MAX 100000 /* commas and opening brackets */
 
-/* Parses a record's value, with limits that depend only on @text. *@ret is NULL unless that is a
- * JSON object; free it with json_decref. @ret_is_rounded: an integer exceeds int64_t, so all are
- * reals. Returns false if @text exceeds a limit, or if parsers disagree on it: it has a duplicate
- * member, NUL in a member's name, an unpaired surrogate, or a number beyond double. */
+/* Parses a record's value, with limits that depend only on @text. *@ret is NULL unless that begins
+ * with `{"`; free it with json_decref. @ret_is_rounded: an integer exceeds int64_t, so all are
+ * reals. Returns false if such a text is malformed, exceeds a limit, or if parsers disagree on it:
+ * it has a duplicate member, NUL in a member's name, an unpaired surrogate, or a number beyond
+ * double. */
 bool sr_json_parse_record(struct sr_bytes text, json_t **ret, bool *ret_is_rounded);
 
 /* Finds the end of a value that arrives in chunks. Initialize with {0}. */

@@ -197,7 +197,7 @@ static void a_value_beyond_a_limit_is_rejected(void **state)
     static const char *const ambiguous[] = {"[1],\"n\":[2]", "[\"\\ud800\"]", "[1],\"\\u0000\":1",
                                             "[1e999]", "[18446744073709551615]"};
     static const char *const skipped[] = {
-        "", "text", "[1]", "{\"n\":[1]", "{\"n\":[1]}x", "{\"n\":1}", "{\"n\":[null,true,[1],{}]}"};
+        "", "text", "[1]", "{}", "{\\rtf1}", "{\"n\":1}", "{\"n\":[null,true,[1],{}]}"};
     struct fixture *fixture = *state;
     applied(fixture, create("x", "*", "n[*]", true));
     for (size_t i = 0; i < sizeof(ambiguous) / sizeof(ambiguous[0]); i++) {
@@ -216,6 +216,25 @@ static void a_value_beyond_a_limit_is_rejected(void **state)
         assert_int_equal(sr_entries_count(fixture->store, 1, SR_ENTRY_SKIPPED), i + 1);
     }
     assert_string_equal(found(fixture, "", ""), "k");
+}
+
+/* Other parsers read these, so skipping them would hide a record, and admit a duplicate. */
+static void a_malformed_object_is_rejected(void **state)
+{
+    static const char *const values[] = {"{\"n\":1,\"o\":NaN}",
+                                         " {\n\"\xe9\":1,\"n\":1}",
+                                         "{\"n\":1,\"o\":\"\n\"}",
+                                         "{\"n\":1,}",
+                                         "{\"n\":1}x",
+                                         "{\"n\":1"};
+    static uint8_t terminated[] = "{\"n\":1}";
+    applied(*state, create("x", "*", "n", true));
+    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+        apply_fails(*state, put_text("k", values[i]), SR_API_INDEX_VALUE);
+    }
+    Strongroom__Command *command = put_text("k", "");
+    command->put->value = (ProtobufCBinaryData){sizeof(terminated), terminated};
+    apply_fails(*state, command, SR_API_INDEX_VALUE);
 }
 
 static void definitions_are_validated(void **state)
@@ -509,6 +528,7 @@ int main(void)
         TEST(values_are_ordered_and_compared_by_meaning),
         TEST(an_integer_and_its_digits_are_duplicates),
         TEST(a_value_beyond_a_limit_is_rejected),
+        TEST(a_malformed_object_is_rejected),
         TEST(definitions_are_validated),
         TEST(uniqueness_holds_at_the_end_of_a_transaction),
         TEST(a_hidden_subject_keeps_its_values_until_it_is_erased),
