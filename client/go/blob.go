@@ -28,18 +28,18 @@ var (
 // IsBlob reports whether a record's value only describes a blob, which [Client.OpenBlob] reads.
 func IsBlob(value []byte) bool { return bytes.HasPrefix(value, []byte("strongroom-blob:1 size=")) }
 
-func blobError(ctx context.Context, err error) error {
+func blobError(err error) error {
 	for _, known := range []error{ErrNotFound, ErrNotBlob, ErrUploadExpired} {
 		if status.Convert(err).Message() == known.Error() {
 			return known
 		}
 	}
-	return clientv3.ContextError(ctx, err)
+	return err
 }
 
 func (c *Client) callBlob(ctx context.Context, method string, request message) (fields, error) {
 	response, err := c.callWithKeys(idempotent(ctx), "/strongroom.v1.Blob/"+method, request)
-	return response, blobError(ctx, err)
+	return response, clientv3.ContextError(ctx, blobError(err))
 }
 
 // Blob reads with Read, Seek, and ReadAt. It buffers one chunk, and needs no Close.

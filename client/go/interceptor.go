@@ -191,7 +191,7 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 		_, detail, _ := strings.Cut(status.Convert(err).Message(), ErrDuplicate.Error())
 		return fmt.Errorf("%w%s", ErrDuplicate, detail)
 	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange || wasCanceled(err):
-		return err // only the state machine returns these, after it has checked the ID
+		return blobError(err) // only the state machine returns these, after it has checked the ID
 	default:
 		return &OutcomeUnknownError{err, w, ctx.Err()}
 	}

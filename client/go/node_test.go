@@ -148,6 +148,8 @@ func TestBlobs(t *testing.T) {
 	equal(t, bytes.Equal(must(io.ReadAll(must(client.OpenBlob(ctx, "scan", 0)))), data), true)
 	_, err = client.OpenBlob(ctx, "old", 0)
 	equal(t, err, ErrNotFound)
+	_, err = client.Txn(ctx).Then(client.OpMoveBlob("old", "scan")).Commit()
+	equal(t, err, ErrNotFound)
 	must(client.Put(ctx, "other", string(client.OpCopyBlob("scan", "other").ValueBytes())))
 	_, err = client.OpenBlob(ctx, "other", 0)
 	equal(t, err, ErrNotBlob)

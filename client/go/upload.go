@@ -29,7 +29,7 @@ func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (int64
 	}
 	response, err := c.Do(ctx, publish)
 	if err != nil {
-		return 0, blobError(ctx, err)
+		return 0, err
 	}
 	return response.Put().Header.Revision, nil
 }
