@@ -48,6 +48,11 @@ def test_audit_has_the_first_write():
     assert "put first" in run(STRONGROOM, "dev", "--audit", "--", "sh", "-ec", script).stdout
 
 
+def test_subjects_are_retained_as_in_a_cluster():
+    policy = run(STRONGROOM, "dev", "--subjects=person/*/", "--", STRONGROOM, "policy", "show").stdout
+    assert 'keys: "person/*/"' in policy
+
+
 @pytest.mark.parametrize("option", ["--user=nurse", "--user=root=a/", "--user=../a=b", "--subjects=person"])
 def test_a_bad_option_is_rejected(option):
     assert option.split("=")[0] in run(STRONGROOM, "dev", option, "--", "true", code=2).stderr

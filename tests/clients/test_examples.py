@@ -81,7 +81,7 @@ def test_of_carers_who_edit_at_once_one_wins(people):
     assert http_request(f"{people}/bea/plan/4", "PUT", NOTE)[0] == 409
 
 
-def test_the_past_is_readable_until_a_compaction(people, env):
+def test_the_past_is_readable_after_a_compaction(people, env):
     records = []
     for version in (1, 2):
         http_request(f"{people}/cy/notes", "POST", NOTE)
@@ -94,10 +94,17 @@ def test_the_past_is_readable_until_a_compaction(people, env):
     assert [version["number"] for version in versions] == [2, 1]
     assert http_request(f"{people}/cy?at={versions[1]['at']}") == (200, then)
     run("etcdctl", "compact", str(now["revision"]), env=env)
-    assert http_request(f"{people}/cy?at={versions[1]['at']}")[0] == 410
+    assert http_request(f"{people}/cy?at={versions[1]['at']}") == (200, then)
     assert http_request(f"{people}/cy") == (200, now)
     with urllib.request.urlopen(f"{people}/cy/changes?after=1") as changes:
         assert next_event(changes)["event"] == "compacted"
+
+
+def test_a_compacted_past_without_retention_is_gone(tmp_path):
+    with dev_node(tmp_path, 0, limit_s=LONG_TIMEOUT_S) as (_, info), care_service(info["environment"]) as people:
+        http_request(f"{people}/cy/notes", "POST", NOTE)
+        run("etcdctl", "compact", str(http_request(f"{people}/cy")[1]["revision"]), env=info["environment"])
+        assert http_request(f"{people}/cy?at=1000")[0] == 410
 
 
 def test_changes_are_pushed_and_go_on_at_another_instance(people, env):

@@ -164,7 +164,7 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
         .ca_key = option_text(ctx, "--ca-key", NULL),
         .policy.audit = true,
         .policy.audit_retention_ms = (uint64_t)option_number(ctx, "--audit-days", 0) * SR_DAY_MS,
-        .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * SR_DAY_MS};
+        .policy.history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * SR_DAY_MS};
     const char *node = NULL;
     while ((node = option_at(ctx, "--node", plan->count)) != NULL) {
         const char *error = add_node(plan, node, false);
@@ -183,12 +183,14 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
         return command_usage(ctx, "--region, --endpoint, and --credentials require --backup");
     }
     if (option_is_set(ctx, "--subjects")) {
-        plan->retention_ms = (uint64_t)option_number(ctx, "--retention-years", 8) * SR_YEAR_MS;
+        plan->policy.retention_ms =
+            (uint64_t)option_number(ctx, "--retention-years", RETENTION_YEARS_DEFAULT) * SR_YEAR_MS;
     } else if (option_is_set(ctx, "--retention-years")) {
         return command_usage(ctx, "--retention-years requires --subjects");
     }
-    if (plan->policy.audit_retention_ms == 0 && plan->retention_ms > 6 * SR_YEAR_MS) {
-        plan->policy.audit_retention_ms = plan->retention_ms; /* it has the authors of versions */
+    if (plan->policy.audit_retention_ms == 0 && plan->policy.retention_ms > 6 * SR_YEAR_MS) {
+        plan->policy.audit_retention_ms =
+            plan->policy.retention_ms; /* it has the authors of versions */
     }
     return record_policy_parse(ctx, &plan->policy);
 }

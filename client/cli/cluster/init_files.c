@@ -13,7 +13,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/duration.h"
 #include "base/file.h"
 #include "base/secret.h"
 #include "base/tree.h"
@@ -161,19 +160,6 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
           "\n  password_min_classes: " PASSWORD_CLASSES "\n",
           out);
     record_policy_print(&plan->policy, out);
-    char duration[SR_DURATION_CHARS];
-    fputs(plan->history_ms + plan->retention_ms > 0 ? "storage:\n" : "", out);
-    if (plan->history_ms > 0) {
-        fprintf(out, "  history_retention: %s\n", sr_duration_text(plan->history_ms, duration));
-    }
-    for (size_t i = 0; plan->retention_ms > 0 && i < plan->policy.subjects.count; i++) {
-        json_t *rule = json_pack("{ss ss}", "keys", plan->policy.subjects.items[i], "period",
-                                 sr_duration_text(plan->retention_ms, duration));
-        fputs(i == 0 ? "  retention:\n    - " : "    - ", out);
-        json_dumpf(rule, out, 0);
-        fputc('\n', out);
-        json_decref(rule);
-    }
     if (plan->backup != NULL && !print_backup(plan, out, err)) {
         (void)fclose(out);
         return false;

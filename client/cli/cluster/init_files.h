@@ -32,8 +32,6 @@ struct plan {
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
     const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
     struct record_policy policy;
-    uint64_t retention_ms; /* of the subjects' versions; 0: none */
-    uint64_t history_ms;   /* 0: the node's default */
 };
 
 /* Creates the directory `out` of @plan, changes into it, and fills it. Removes it on failure. */

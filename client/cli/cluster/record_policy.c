@@ -62,6 +62,23 @@ static void print_list(const struct policy_list *list, FILE *out)
     json_decref(array);
 }
 
+static void print_storage(const struct record_policy *policy, FILE *out)
+{
+    char duration[SR_DURATION_CHARS];
+    fputs(policy->history_ms + policy->retention_ms > 0 ? "storage:\n" : "", out);
+    if (policy->history_ms > 0) {
+        fprintf(out, "  history_retention: %s\n", sr_duration_text(policy->history_ms, duration));
+    }
+    for (size_t i = 0; policy->retention_ms > 0 && i < policy->subjects.count; i++) {
+        json_t *rule = json_pack("{ss ss}", "keys", policy->subjects.items[i], "period",
+                                 sr_duration_text(policy->retention_ms, duration));
+        fputs(i == 0 ? "  retention:\n    - " : "    - ", out);
+        json_dumpf(rule, out, 0);
+        fputc('\n', out);
+        json_decref(rule);
+    }
+}
+
 void record_policy_print(const struct record_policy *policy, FILE *out)
 {
     fprintf(out, "client:\n  max_request_bytes: %d\n  max_txn_ops: %d\n", SR_REQUEST_BYTES_CEILING,
@@ -78,4 +95,5 @@ void record_policy_print(const struct record_policy *policy, FILE *out)
         print_list(&policy->subjects, out);
         fputc('\n', out);
     }
+    print_storage(policy, out);
 }

@@ -19,9 +19,13 @@ struct policy_list {
     size_t count;
 };
 
+#define RETENTION_YEARS_DEFAULT 8
+
 struct record_policy {
     bool audit;
     uint64_t audit_retention_ms; /* 0: the node's default */
+    uint64_t retention_ms;       /* of the subjects' versions; 0: none */
+    uint64_t history_ms;         /* 0: the node's default */
     struct policy_list reads, subjects;
 };
 
