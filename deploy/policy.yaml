@@ -8,8 +8,8 @@ cluster:
   # voter there that has been healthy for a while. Default: no preference.
   # preferred_zones: [a, b]
   # Up to 64 common names of the client certificates that may change members, drain nodes, move the
-  # leader, set alarms, compact, and manage backups. By default every client may, and each node logs
-  # a warning. Only they can confirm a pending action, so list at least two.
+  # leader, set alarms, compact, and manage backups. By default the role root may, or without
+  # authentication every client. Only these names can confirm a pending action, so list at least two.
   # administrators: [operations]
   # Up to 64 common names that may seal a node; never the name of a node. Default: the names in
   # administrators. Without either list, no client can seal.
@@ -64,8 +64,8 @@ storage:
   history_retention: 30d
   # The number of revisions that are kept, instead of history_retention.
   history_retention_revisions: 0
-  # Keys whose versions no compaction removes (docs/operations/retention.md). At most 16 entries. Add
-  # new ones at the end: moving an entry counts as a weakening.
+  # Keys whose versions no compaction removes (docs/operations/retention.md). At most 16 entries. Every
+  # change but a longer period is a pending action.
   # retention:
   #   - keys: person/*/ # a prefix, in which a star matches one segment
   #     period: 8y # after a subject's last write, until `strongroom erase --due` lists it

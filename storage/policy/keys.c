@@ -105,7 +105,7 @@ static const struct sr_config_key dictionary_keys[] = {
 
 #define OWNER struct sr_retention_rule
 static const struct sr_config_key retention_keys[] = {
-    TEXT("keys", keys, .check = key_pattern, REQUIRED, LOWER),
+    TEXT("keys", keys, .check = key_pattern, REQUIRED), /* a new one can make subjects due */
     DURATION("period", period_ms, SECOND, 200 * SR_YEAR_MS, 0, REQUIRED, LOWER),
     {0}};
 #undef OWNER

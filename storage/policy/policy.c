@@ -82,6 +82,23 @@ int sr_policy_load(const struct sr_config_source *source, struct sr_policy *ret,
     return validate(source, ret, err);
 }
 
+/* Whether @path is a list entry that loading would skip, because @source lacks its predecessor. */
+static bool follows_gap(const struct sr_config_source *source, const char *path)
+{
+    char entry[SR_CONFIG_PATH_MAX];
+    const char *bracket = strrchr(path, '[');
+    for (unsigned i = 0; bracket != NULL; i++) {
+        int size = snprintf(entry, sizeof(entry), "%.*s[%u]", (int)(bracket - path), path, i);
+        if ((size_t)size >= sizeof(entry) || sr_config_source_find(source, entry) == NULL) {
+            return true;
+        }
+        if (strncmp(path, entry, (size_t)size) == 0) {
+            break;
+        }
+    }
+    return false;
+}
+
 /* Adds @setting to @source, after the mappings and lists that enclose it. */
 static int add_setting(struct sr_config_source *source,
                        const Strongroom__V1__PolicySetting *setting, struct sr_err *err)
@@ -113,7 +130,14 @@ int sr_policy_unpack(Strongroom__V1__PolicySetting *const *settings, size_t coun
     for (size_t i = 0; i < count; i++) {
         SR_TRY(add_setting(&source, settings[i], err));
     }
-    return sr_policy_load(&source, ret, err);
+    SR_TRY(sr_policy_load(&source, ret, err)); /* first, because it bounds the lists */
+    for (size_t i = 0; i < count; i++) {
+        if (follows_gap(&source, settings[i]->path)) {
+            return sr_config_reject(&source, err, settings[i]->path,
+                                    "entries must be numbered from 0, without gaps");
+        }
+    }
+    return SR_OK;
 }
 
 struct sr_policy sr_policy_defaults(void)

@@ -70,9 +70,11 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     struct sr_err err = {0};
     Strongroom__V1__PolicyChange change =
         SR_POLICY_CHANGE(APPLY, apply, (Strongroom__V1__PolicyApplyRequest *)message);
-    bool is_valid = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy,
-                                     &err) == SR_OK &&
-                    sr_config_check_algorithms(policy.backup, &err) == SR_OK;
+    bool is_valid =
+        sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err) ==
+            SR_OK &&
+        sr_config_check_algorithms(policy.backup, &err) == SR_OK &&
+        sr_config_check_targets(&(struct sr_config_source){0}, policy.backup, &err) == SR_OK;
     sr_policy_close(&policy);
     if (is_valid) {
         api_policy_propose(api, call, change);

@@ -8,7 +8,6 @@ import os
 import re
 import shutil
 import time
-import time
 
 import grpc
 import pytest
@@ -173,6 +172,7 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
                      {"audit": None}, {"audit.retention": "1s"}, {"storage.history_retention": "1s"}, {"backup": None},
                      {"backup.recovery_keys": [str(tmp_path / "thief.pub")]}, {"backup.retention.yearly": 0},
                      {"storage.quota_bytes": 1}, {"encryption.data_key.max_uses": 1}, {"auth.client_certificates": "optional"},
+                     {"storage.retention": [{"keys": "person/", "period": "1s"}]},
                      {"auth.password_min_length": 20, "auth.password_min_classes": 0}):
         [result] = run(cluster, "policy", "apply", edited(cluster, settings))
         assert "other than its requester" in error_of(cluster, "pending", "confirm", result["pending"])
@@ -230,6 +230,16 @@ def test_applying_is_declarative_idempotent_and_audited(protected):
     for node in follower:
         node.kill()
     assert shown(cluster, "--local", nodes=[leader])["version"] == 3
+
+
+def test_the_node_validates_targets_like_the_command(protected):
+    """One target that cannot be opened would stop the backups to all."""
+    cluster = protected.cluster
+    settings = {**shown(cluster)["settings"], "backup.targets[1].name": "second", "backup.targets[1].url": "s3://bucket",
+                "backup.targets[1].acl": "public-read"}
+    request = m.PolicyApplyRequest(settings=[{"path": path, "value": value} for path, value in settings.items()])
+    with cluster.nodes[0].channel(client="root") as channel, pytest.raises(grpc.RpcError, match="acl: must be"):
+        channel.unary_unary("/strongroom.v1.Policy/Apply")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
 
 
 def test_a_weakening_takes_effect_when_the_grace_period_ends(one_node):

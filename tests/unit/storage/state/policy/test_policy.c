@@ -10,10 +10,12 @@
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
-#define ADMINS "cluster.administrators[0]=ada cluster.administrators[1]=bob "
-#define BASE   ADMINS "erasure.subjects[0]=p/*/ erasure.grace_period=1s "
-#define STRONG BASE "audit.enabled=true"
-#define WEAK   BASE
+#define ADMINS           "cluster.administrators[0]=ada cluster.administrators[1]=bob "
+#define BASE             ADMINS "erasure.subjects[0]=p/*/ erasure.grace_period=1s "
+#define STRONG           BASE "audit.enabled=true"
+#define WEAK             BASE
+
+#define RETAINED(period) "storage.retention[0].keys=p/ storage.retention[0].period=" period
 
 static enum sr_policy_order order_of(const char *from, const char *to)
 {
@@ -40,6 +42,11 @@ static void each_setting_has_a_weaker_direction(void **state)
         {"encryption.master_key.max_age=36500d", "encryption.master_key.max_age=0"},
         {"auth.required=true", "auth.required=true auth.client_certificates=optional"},
         {"", "storage.quota_bytes=1"},
+        {"cluster.zone_failure_tolerance=2", ""},
+        {"auth.password_min_classes=1", ""},
+        {"storage.history_retention_revisions=9", "storage.history_retention_revisions=8"},
+        {"", "audit.retention=1d"},
+        {RETAINED("8y"), RETAINED("7y")},
         {"", "audit.budget_bytes=1"},
         {"", "client.max_request_bytes=65536"},
         {"audit.enabled=true audit.read_prefixes[0]=a audit.read_prefixes[1]=b",
@@ -65,6 +72,8 @@ static void each_setting_has_a_weaker_direction(void **state)
         assert_int_equal(order_of(pairs[i][0], pairs[i][1]), SR_POLICY_WEAKER);
         assert_int_equal(order_of(pairs[i][1], pairs[i][0]), SR_POLICY_DIFFERENT);
     }
+    /* A subject that no pattern covers is never due. */
+    assert_int_equal(order_of("", RETAINED("1s")), SR_POLICY_WEAKER);
     /* Removing an administrator silences one who could cancel, and adding one could confirm. */
     assert_int_equal(order_of(ADMINS, "cluster.administrators[0]=ada"), SR_POLICY_WEAKER);
     assert_int_equal(order_of("cluster.administrators[0]=ada", ADMINS), SR_POLICY_WEAKER);
@@ -142,6 +151,8 @@ static void an_invalid_policy_changes_nothing(void **state)
 {
     applied(*state, policy_apply("ada", WEAK));
     rejected(*state, policy_apply("ada", STRONG " auth.password_min_length=999"),
+             SR_API_POLICY_INVALID);
+    rejected(*state, policy_apply("ada", STRONG " audit.read_prefixes[1]=a"),
              SR_API_POLICY_INVALID);
     rejected(*state, policy_apply("ada", STRONG " data_dir=/x"), SR_API_POLICY_INVALID);
     rejected(*state, policy_apply("ada", STRONG " audit.enabled=false"), SR_API_POLICY_INVALID);
