@@ -85,6 +85,9 @@ static void check_uploads(const struct view *backup, const struct sr_backup_targ
     if (failed != NULL && failed->failure[0] != 0) {
         sr_findings_add(findings, &backup_failing, name, "backups to %s are failing: %s", name,
                         failed->failure);
+    } else if (target->owner.failure[0] != 0) {
+        sr_findings_add(findings, &backup_failing, name, "target %s is unavailable: %s", name,
+                        target->owner.failure);
     } else if (full == NULL || full->finished_ms == 0) {
         sr_findings_add(findings, &backup_pending, name, "target %s has no full backup yet", name);
     } else if (full->finished_ms < backup->view.overdue_ms &&

@@ -198,5 +198,11 @@ bool sr_ownership_step(struct sr_ownership *task)
     if (status != SR_OK && status != SR_CLOSED) {
         log_problem(task, "failed to read or refresh the owner object; retrying", err.text);
     }
+    task->failures = status != SR_OK && is_active ? task->failures + 1 : 0;
+    if (task->failures > SR_OWNER_STEPS) { /* an idle cluster makes no backup that would fail */
+        pthread_mutex_lock(&summary_mutex);
+        memcpy(task->owner.failure, err.text, sizeof(err.text));
+        pthread_mutex_unlock(&summary_mutex);
+    }
     return !was_owner && task->owner.cluster_id == context->cluster_id;
 }

@@ -16,6 +16,7 @@ struct sr_owner_summary {
     uint32_t timeout_ms;
     int64_t backed_up_revision;
     char text[SR_OWNER_TEXT_BYTES];
+    char failure[SR_ERR_TEXT_MAX]; /* set once every step has failed for a claim timeout */
 };
 
 struct sr_ownership {
@@ -25,6 +26,7 @@ struct sr_ownership {
     struct sr_owner_summary owner; /* other threads use sr_ownership_summary */
     struct sr_owner_watch watch;
     bool probed;
+    unsigned failures;            /* consecutive failed steps */
     uint64_t due_ms;              /* monotonic */
     uint64_t seen_requests;       /* to adopt the owner, before the last read */
     char logged[SR_ERR_TEXT_MAX]; /* the last problem */

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness.backup.local import backup_cluster
+from harness.backup.local import backup_cluster, backup_settings
 from harness.cluster import BUILD, wait_for
 from harness.process import preload
 
@@ -22,6 +22,18 @@ def test_nodes_start_before_the_target_exists(backup_cluster):
     assert "No such file" in failure
     backups.target.mkdir()
     backups.wait_full_backups(1)
+
+
+def test_an_idle_cluster_reports_a_missing_mount(one_node):
+    node = one_node.nodes[0]
+    one_node.start()
+    one_node.apply_policy(backup_settings(node, "far", full_interval="1d"))
+    one_node.strongroom("backup", "create")
+    (node.dir / "far").rename(node.dir / "away")
+    finding = wait_for(lambda: one_node.findings().get(("backup_failing", "far")), "the finding")
+    assert "No such file" in finding["text"]
+    (node.dir / "away").rename(node.dir / "far")
+    wait_for(lambda: ("backup_failing", "far") not in one_node.findings(), "the finding to disappear")
 
 
 @pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
