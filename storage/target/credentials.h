@@ -29,14 +29,15 @@ struct sr_credentials_source {
     const char *file;
     const char *profile; /* of the file; NULL: "default" */
     const char *command;
-    const char *region; /* of STS */
-    const char *proxy;  /* for STS; NULL: none */
+    const char *region;  /* of STS */
+    const char *proxy;   /* for STS; NULL: none */
+    const char *ca_file; /* for STS, besides the system's directory of CAs; may be NULL */
     const atomic_bool *canceled;
 };
 
 /* Loads the credentials. Errors never contain any of them: SR_NOT_FOUND, SR_REJECTED (the file is
  * too permissive, or the command failed), SR_INVALID (parse error), SR_TIMEOUT (the command took
- * more than 30 s), SR_AGAIN, SR_CLOSED. */
+ * more than 30 s), SR_NETWORK, SR_AGAIN, SR_CLOSED. */
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,
                         struct sr_err *err);
 

@@ -17,6 +17,7 @@
 
 #include "base/file.h"
 #include "base/secret.h"
+#include "storage/target/retry.h"
 #include "storage/target/s3_xml.h"
 
 #define TIMEOUT_MS       10000L
@@ -46,6 +47,11 @@ static const char *variable(const char *name)
 
 /* ---- Requests ---- */
 
+static bool uses_tls(const char *url)
+{
+    return strncasecmp(url, "https://", strlen("https://")) == 0;
+}
+
 static size_t on_response(char *data, size_t size, size_t count, void *arg)
 {
     struct exchange *exchange = arg;
@@ -69,13 +75,17 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 
 static CURLcode perform(struct exchange *exchange, long *ret_status)
 {
-    const char *proxy = exchange->is_local ? NULL : exchange->source->proxy;
+    /* Without TLS, the proxy could read the token. */
+    bool is_remote = !exchange->is_local && uses_tls(exchange->url);
+    const char *proxy = is_remote ? exchange->source->proxy : NULL;
+    const char *ca_file = is_remote ? exchange->source->ca_file : NULL;
     struct curl_slist header = {.data = exchange->header};
     CURL *curl = curl_easy_init();
     bool is_set =
         curl != NULL && SET(CURLOPT_URL, exchange->url) &&
         SET(CURLOPT_PROTOCOLS_STR, "http,https") && SET(CURLOPT_NOSIGNAL, 1L) &&
-        SET(CURLOPT_PROXY, proxy == NULL ? "" : proxy) &&
+        SET(CURLOPT_PROXY, proxy == NULL ? "" : proxy) && SET(CURLOPT_NOPROXY, "") &&
+        (ca_file == NULL || SET(CURLOPT_CAINFO, ca_file)) &&
         SET(CURLOPT_CUSTOMREQUEST, exchange->method) &&
         (*exchange->header == 0 || SET(CURLOPT_HTTPHEADER, &header)) &&
         (*exchange->body == 0 || SET(CURLOPT_POSTFIELDS, exchange->body)) &&
@@ -108,7 +118,8 @@ static int request(struct exchange *exchange, const char *method, const char *ba
     CURLcode result = perform(exchange, &status);
     exchange->response[exchange->response_size] = 0;
     if (result != CURLE_OK) {
-        return sr_err_set(err, result == CURLE_ABORTED_BY_CALLBACK ? SR_CLOSED : SR_AGAIN, "%s: %s",
+        int failure = sr_retry_transport(result).retry ? SR_NETWORK : SR_REJECTED;
+        return sr_err_set(err, result == CURLE_ABORTED_BY_CALLBACK ? SR_CLOSED : failure, "%s: %s",
                           exchange->provider, curl_easy_strerror(result));
     }
     if (status == 200) {
@@ -117,8 +128,10 @@ static int request(struct exchange *exchange, const char *method, const char *ba
     struct sr_s3_error error;
     sr_s3_xml_error((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
                     &error);
-    return sr_err_set(err, status >= 500 || status == 429 ? SR_AGAIN : SR_REJECTED,
-                      "%s: HTTP %ld %s", exchange->provider, status, error.code);
+    bool is_transient = status >= 500 || status == 429 || strcmp(error.code, "Throttling") == 0 ||
+                        strcmp(error.code, "IDPCommunicationError") == 0;
+    return sr_err_set(err, is_transient ? SR_AGAIN : SR_REJECTED, "%s: HTTP %ld %s",
+                      exchange->provider, status, error.code);
 }
 
 static int parse_response(struct exchange *exchange, struct sr_credentials *ret, struct sr_err *err)
@@ -167,7 +180,7 @@ static bool is_safe_for_tokens(const char *url)
                                         "169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"};
     CURLU *parsed = curl_url();
     char *host = NULL;
-    bool is_safe = strncasecmp(url, "https://", strlen("https://")) == 0;
+    bool is_safe = uses_tls(url);
     if (parsed != NULL && curl_url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK &&
         curl_url_get(parsed, CURLUPART_HOST, &host, 0) == CURLUE_OK) {
         for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++) {
@@ -273,7 +286,7 @@ static int from_instance(struct exchange *exchange, struct sr_credentials *ret, 
                    "X-aws-ec2-metadata-token-ttl-seconds: 60");
     int status = request(exchange, "PUT", base, "/latest/api/token", err);
     if (status != SR_OK) { /* probably this is no EC2 instance */
-        return status == SR_CLOSED
+        return status == SR_CLOSED || status == SR_AGAIN
                    ? status
                    : sr_err_set(err, SR_NOT_FOUND, "no instance metadata service responds");
     }

@@ -16,7 +16,7 @@
 
 /* Queries the first provider that the environment configures. Blocks for at most 10 s per request,
  * and requires libcurl to be initialized. SR_NOT_FOUND: none is configured, and no instance
- * metadata service responds. SR_AGAIN: the provider is unreachable or failing. Also SR_REJECTED,
+ * metadata service responds. SR_NETWORK, SR_AGAIN: it is unreachable, or failing. Also SR_REJECTED,
  * SR_INVALID, SR_CLOSED. Errors never contain a token or a response. */
 int sr_credentials_from_role(const struct sr_credentials_source *source, struct sr_credentials *ret,
                              struct sr_err *err);

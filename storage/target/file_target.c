@@ -177,7 +177,8 @@ static int step(int parent, const char *component, bool make, int *ret_fd, struc
 }
 
 /* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
- * SR_REJECTED: there is a symbolic link on the way. */
+ * SR_REJECTED: there is a symbolic link on the way, or DIR is missing. A missing mount must not
+ * look like a deleted object. */
 static int open_parent(struct sr_target *target, const char *name, bool make,
                        struct sr_file_location *ret, struct sr_err *err)
 {
@@ -185,7 +186,9 @@ static int open_parent(struct sr_target *target, const char *name, bool make,
     int status = SR_OK;
     int fd = open(sr_file_target_of(target)->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
-        return sr_file_fail(err, "the directory");
+        return errno_status(errno) == SR_NOT_FOUND
+                   ? sr_err_errno(err, SR_REJECTED, errno, "the directory")
+                   : sr_file_fail(err, "the directory");
     }
     for (const char *slash = strchr(name, '/'); slash != NULL && status == SR_OK;
          slash = strchr(name, '/')) {
@@ -463,10 +466,8 @@ static int walk_one(const char *root, const char *parent, const char *prefix,
     const char *path = SR_PATH(root, parent);
     SR_AUTO(sr_dir_close) struct sr_dir dir = {0};
     if (!sr_dir_read(&dir, AT_FDCWD, path)) {
-        return errno == ENOENT && parent[0] != 0
-                   ? SR_OK
-                   : sr_err_errno(err, errno == EACCES ? SR_REJECTED : SR_IO, errno,
-                                  "read the directory");
+        return errno == ENOENT && parent[0] != 0 ? is_directory(root, err)
+                                                 : sr_file_fail(err, "read the directory");
     }
     for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
         SR_TRY(classify_entry(&dir, name, parent, prefix, files, dirs, err));

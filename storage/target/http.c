@@ -337,6 +337,8 @@ static bool set_connection(CURL *curl, const struct sr_http_options *options)
            (options->ca_file == NULL ||
             (SET(CURLOPT_CAINFO, options->ca_file) && SET(CURLOPT_CAPATH, NULL))) &&
            (options->proxy == NULL ? SET(CURLOPT_PROXY, "") : SET(CURLOPT_PROXY, options->proxy)) &&
+           /* $NO_PROXY must not bypass the proxy, whose own responses are not the server's. */
+           SET(CURLOPT_NOPROXY, "") && SET(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) &&
            SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(CURLOPT_NOSIGNAL, 1L) &&
            SET(CURLOPT_NETRC, (long)CURL_NETRC_IGNORED) && SET(CURLOPT_TCP_KEEPALIVE, 1L) &&
            SET(CURLOPT_CONNECTTIMEOUT_MS, (long)options->connect_timeout_ms) &&

@@ -114,8 +114,8 @@ static int parse_endpoint(struct sr_s3 *s3, const char *endpoint, bool *ret_plai
 {
     char default_endpoint[128];
     if (endpoint == NULL) {
-        snprintf(default_endpoint, sizeof(default_endpoint), "https://s3.%s.amazonaws.com",
-                 s3->region);
+        snprintf(default_endpoint, sizeof(default_endpoint), "https://s3.%s.amazonaws.com%s",
+                 s3->region, strncmp(s3->region, "cn-", 3) == 0 ? ".cn" : "");
         endpoint = default_endpoint;
     }
     *ret_plain = strncmp(endpoint, "http://", 7) == 0;

@@ -32,6 +32,7 @@ struct sr_s3 {
     struct sr_credentials *credentials; /* secret; empty before the first request */
     unsigned credentials_count;         /* how many different ones there have been */
     uint64_t credentials_ns;            /* when they were last loaded */
+    struct sr_err credentials_err;      /* of that load */
     bool has_residency;                 /* the region of the bucket must be checked */
     /* Copies of the configuration; NULL where it has none. */
     char *region, *ca_file, *proxy, *credentials_file, *credentials_command, *profile;
@@ -82,6 +83,7 @@ struct sr_s3_request {
     int status; /* once ENDED */
     struct sr_err err;
     struct sr_retry_decision decision;
+    struct sr_s3_error error; /* in the last response */
 
     /* ---- Private ---- */
     struct sr_s3 *s3;

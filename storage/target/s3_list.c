@@ -97,6 +97,9 @@ static int on_element(void *arg, const char *parent, const char *name, const cha
         return add_entry(page, err);
     } else if (strcmp(name, "ListBucketResult") == 0) {
         page->lists_objects = true;
+    } else if (parent[0] == 0 && (strncmp(name, "List", strlen("List")) != 0 ||
+                                  strcmp(name, "ListAllMyBucketsResult") == 0)) {
+        return sr_err_set(err, SR_FORMAT, "the response is not a listing of the bucket");
     } else if (strcmp(name, "IsTruncated") == 0) {
         page->truncated = strcmp(text, "true") == 0;
     } else if (strcmp(name, "NextContinuationToken") == 0 || strcmp(name, "NextKeyMarker") == 0) {
@@ -128,11 +131,7 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
     sr_buf_close(query);
     page_clear(page);
     int status = sr_s3_request_run(s3, &request, err);
-    if (status == SR_NOT_FOUND) {
-        struct sr_s3_error error;
-        sr_s3_xml_error(sr_s3_response_body(&request), &error);
-        page->is_no_such_upload = strcmp(error.code, "NoSuchUpload") == 0;
-    }
+    page->is_no_such_upload = strcmp(request.error.code, "NoSuchUpload") == 0;
     SR_TRY(status);
     SR_TRY(sr_s3_xml_read(sr_s3_response_body(&request), on_element, page, err));
     if (page->truncated && page->next_key[0] == 0) {
@@ -279,7 +278,7 @@ int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
             const char *listed = name_of(s3, listing.page.entries[i].key);
             if (listed != NULL && strcmp(listed, name) == 0) {
                 status = remove_version(s3, name, listing.page.entries[i].id, err);
-                *ret_count += status == SR_OK;
+                (*ret_count)++;
             }
         }
     }

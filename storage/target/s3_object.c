@@ -109,6 +109,9 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
     int status = sr_s3_request_run(s3, &download->request, err);
     if (status == SR_EXISTS) {
         status = sr_err_set(err, SR_CORRUPT, "the object was replaced during the read");
+    } else if (status == SR_NOT_FOUND && strcmp(download->request.error.code, "NoSuchKey") != 0) {
+        /* For example, a gateway has lost its route. The object may well exist. */
+        status = sr_err_set(err, SR_REJECTED, "bucket not found: %s", download->request.err.text);
     } else if (status == SR_OK && download->next < download->end) {
         status = sr_err_set(err, SR_FORMAT, "the server sent less data than requested");
     } else if (status == SR_INVALID && download->request.exchange.response.status == 416) {
@@ -165,13 +168,15 @@ static int remove_unversioned(struct sr_s3 *s3, const char *name, struct sr_err 
     return is_hidden ? sr_s3_remove_versions(s3, name, &count, err) : status;
 }
 
-/* HEAD has not found @name. Unless a version is found, @err keeps that error. */
+/* HEAD has not found @name. @err keeps that error if there is no version, or if the server does not
+ * list versions. */
 static int remove_hidden(struct sr_s3 *s3, const char *name, struct sr_err *err)
 {
     struct sr_err cause = {0};
     size_t count = 0;
     int status = sr_s3_remove_versions(s3, name, &count, &cause);
-    if (count == 0) {
+    if (count == 0 && status != SR_NETWORK && status != SR_TIMEOUT && status != SR_AGAIN &&
+        status != SR_CLOSED) {
         return SR_NOT_FOUND;
     }
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", cause.text);

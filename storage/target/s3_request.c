@@ -86,9 +86,10 @@ static void compare_clocks(uint64_t date_ms, char out[CLOCK_TEXT_MAX])
     }
 }
 
-/* Formats the failure in request->err from the retry decision, @error, and the response. */
-static void explain(struct sr_s3_request *request, const struct sr_s3_error *error)
+/* Formats the failure in request->err from the retry decision and the response. */
+static void explain(struct sr_s3_request *request)
 {
+    const struct sr_s3_error *error = &request->error;
     const struct sr_http_exchange *exchange = &request->exchange;
     const struct sr_retry_decision *decision = &request->decision;
     const char *region = error->region[0] != 0 ? error->region : exchange->response.region;
@@ -236,8 +237,9 @@ static void end_request(struct sr_s3_request *request, int status)
     request->state = SR_S3_ENDED;
 }
 
-/* Read the credentials, and count when they have changed. */
-static int load_credentials(struct sr_s3 *s3, struct sr_err *err)
+/* Read the credentials, and count when they have changed. Never SR_NOT_FOUND, which callers would
+ * take for a deleted object. */
+static int load_credentials(struct sr_s3 *s3)
 {
     struct sr_credentials *fresh = sr_secret_alloc(sizeof(*fresh));
     struct sr_credentials_source source = {.file = s3->credentials_file,
@@ -245,8 +247,10 @@ static int load_credentials(struct sr_s3 *s3, struct sr_err *err)
                                            .command = s3->credentials_command,
                                            .region = s3->region,
                                            .proxy = s3->proxy,
+                                           .ca_file = s3->ca_file,
                                            .canceled = &s3->base.canceled};
-    int status = sr_credentials_load(&source, fresh, err);
+    int status = sr_credentials_load(&source, fresh, &s3->credentials_err);
+    s3->credentials_err.status = status == SR_NOT_FOUND ? SR_REJECTED : status;
     s3->credentials_ns = sr_clock_monotonic_ns();
     if (status == SR_OK) {
         const struct sr_credentials *now = s3->credentials;
@@ -258,32 +262,65 @@ static int load_credentials(struct sr_s3 *s3, struct sr_err *err)
         memcpy(s3->credentials, fresh, sizeof(*fresh));
     }
     sr_secret_free(fresh, sizeof(*fresh));
-    return status;
+    return s3->credentials_err.status;
 }
 
 /* If there are no new credentials, keep the old ones for as long as the server accepts them. */
-static int ensure_credentials(struct sr_s3 *s3, struct sr_err *err)
+static int ensure_credentials(struct sr_s3 *s3)
 {
     const struct sr_credentials *now = s3->credentials;
     if (now->access_key[0] == 0) {
-        return load_credentials(s3, err);
+        return load_credentials(s3);
     }
     if (now->expires_ms != 0 && now->expires_ms < sr_clock_wall_ms() + EXPIRY_MARGIN_MS &&
         sr_clock_monotonic_ns() - s3->credentials_ns >= RELOAD_INTERVAL_NS) {
-        (void)load_credentials(s3, NULL);
+        (void)load_credentials(s3);
     }
     return SR_OK;
 }
 
-/* Returns whether new credentials are available after the server rejected this attempt's. */
-static bool has_other_credentials(struct sr_s3_request *request)
+/* The decision for a request that cannot proceed, because loading the credentials has failed. */
+static struct sr_retry_decision without_credentials(int status)
 {
-    struct sr_s3 *s3 = request->s3;
-    if (request->credentials_count == s3->credentials_count && !request->credentials_renewed) {
-        request->credentials_renewed = true;
-        load_credentials(s3, NULL);
+    return (struct sr_retry_decision){.status = status,
+                                      .retry = status == SR_AGAIN || status == SR_NETWORK};
+}
+
+/* Reads the credentials again after the server has rejected this attempt's: once for each request,
+ * not counting reads while their provider is unavailable. */
+static void renew_credentials(struct sr_s3_request *request)
+{
+    if (request->credentials_count != request->s3->credentials_count ||
+        request->credentials_renewed || request->best_effort) {
+        return;
     }
-    return request->credentials_count != s3->credentials_count;
+    struct sr_retry_decision outage = without_credentials(load_credentials(request->s3));
+    request->credentials_renewed = !outage.retry;
+    request->decision = outage.retry ? outage : request->decision;
+}
+
+/* Decide whether to try again, and when. */
+static bool schedule_retry(struct sr_s3_request *request)
+{
+    uint64_t random = 0;
+    if (!request->decision.retry || request->best_effort) {
+        return false;
+    }
+    /* With new credentials it is a new request, so it is tried even after the last attempt. */
+    if (request->decision.credentials ? request->credentials_count == request->s3->credentials_count
+                                      : request->attempt >= request->s3->max_attempts) {
+        return false;
+    }
+    if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {
+        random = 0; /* no jitter */
+    }
+    uint64_t wait_ms =
+        sr_retry_wait_ms(request->attempt + 1, request->exchange.response.retry_after_s, random);
+    request->retry_at_ns =
+        sr_clock_monotonic_ns() + (request->decision.credentials ? 0 : wait_ms * MS_NS);
+    request->state = SR_S3_WAITING;
+    request->s3->base.stats.retries++;
+    return true;
 }
 
 static void attempt(struct sr_s3_request *request)
@@ -294,9 +331,14 @@ static void attempt(struct sr_s3_request *request)
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;
     }
-    int status = ensure_credentials(s3, &request->err);
+    request->attempt++;
+    int status = ensure_credentials(s3);
     if (status != SR_OK) {
-        end_request(request, status);
+        request->decision = without_credentials(status);
+        if (!schedule_retry(request)) {
+            request->err = s3->credentials_err;
+            end_request(request, status);
+        }
         return;
     }
     if (!request->has_digest && !digest_body(request)) {
@@ -318,7 +360,6 @@ static void attempt(struct sr_s3_request *request)
     exchange->on_data = request->on_data;
     exchange->data_arg = request->arg;
     exchange->moved_bytes = &s3->base.moved_bytes;
-    request->attempt++;
     request->credentials_count = s3->credentials_count;
     s3->base.stats.requests++;
     status = sr_http_start(s3->http, exchange, &request->err);
@@ -340,9 +381,9 @@ void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
 
 /* ---- Results ---- */
 
-static struct sr_retry_decision classify_response(struct sr_s3_request *request,
-                                                  struct sr_s3_error *error)
+static struct sr_retry_decision classify_response(struct sr_s3_request *request)
 {
+    struct sr_s3_error *error = &request->error;
     const struct sr_http_exchange *exchange = &request->exchange;
     memset(error, 0, sizeof(*error));
     if (exchange->response_too_large) {
@@ -362,34 +403,9 @@ static struct sr_retry_decision classify_response(struct sr_s3_request *request,
     return decision;
 }
 
-/* Decide whether to try again, and when. */
-static bool schedule_retry(struct sr_s3_request *request)
-{
-    uint64_t random = 0;
-    if (!request->decision.retry || request->best_effort) {
-        return false;
-    }
-    /* With new credentials it is a new request, so it is tried even after the last attempt. */
-    if (request->decision.credentials ? !has_other_credentials(request)
-                                      : request->attempt >= request->s3->max_attempts) {
-        return false;
-    }
-    if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {
-        random = 0; /* no jitter */
-    }
-    uint64_t wait_ms =
-        sr_retry_wait_ms(request->attempt + 1, request->exchange.response.retry_after_s, random);
-    request->retry_at_ns =
-        sr_clock_monotonic_ns() + (request->decision.credentials ? 0 : wait_ms * MS_NS);
-    request->state = SR_S3_WAITING;
-    request->s3->base.stats.retries++;
-    return true;
-}
-
 static void finish_attempt(struct sr_s3_request *request)
 {
     struct sr_http_exchange *exchange = &request->exchange;
-    struct sr_s3_error error;
     request->s3->base.stats.sent_bytes += exchange->sent_bytes;
     request->s3->base.stats.received_bytes += exchange->received_bytes;
     if (exchange->data_status != SR_OK) { /* on_data has set the error */
@@ -400,11 +416,19 @@ static void finish_attempt(struct sr_s3_request *request)
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;
     }
-    request->decision = classify_response(request, &error);
+    request->decision = classify_response(request);
+    bool needs_credentials = request->decision.credentials;
+    if (needs_credentials) {
+        renew_credentials(request);
+    }
     if (request->decision.status == SR_OK) {
         end_request(request, SR_OK);
     } else if (!schedule_retry(request)) {
-        explain(request, &error);
+        explain(request);
+        if (needs_credentials && request->s3->credentials_err.status != SR_OK) {
+            (void)sr_err_prefix(&request->err, "failed to renew the credentials (%s)",
+                                request->s3->credentials_err.text);
+        }
         end_request(request, request->decision.status);
     }
 }
@@ -428,7 +452,7 @@ unsigned sr_s3_request_step(struct sr_s3_request *request)
 int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr_err *err)
 {
     sr_s3_request_start(s3, request);
-    for (unsigned wait_ms = STEP_MS; request->state != SR_S3_ENDED;) {
+    for (unsigned wait_ms = 0; request->state != SR_S3_ENDED;) {
         sr_http_step(s3->http, wait_ms);
         wait_ms = sr_s3_request_step(request);
     }

@@ -17,7 +17,8 @@
  *    SR_TIMEOUT    the target was reached, but the transfer stalled
  *    SR_AGAIN      the server was overloaded or failed (5xx, 429); retries did not help
  *    SR_REJECTED   credentials, permissions, a lock, or a residency rule: an operator must act
- *    SR_NOT_FOUND  no such object, bucket, directory, or credentials file
+ *    SR_NOT_FOUND  no such object; for a probe, listing, or put, no such bucket or directory.
+ *                  S3 gives no reason for a failed head, so only a get proves an object's absence
  *    SR_EXISTS     the object already exists
  *    SR_NO_SPACE   the target is full, or a quota is exhausted
  *    SR_CORRUPT    the stored data differs from what was sent

@@ -181,7 +181,7 @@ aws_secret_access_key = {SECRET_KEY}
                   profile="backup").status == "OK"
     assert s3.run("probe", environment={}, credentials_file=path).status == "REJECTED"
     assert s3.run("probe", environment={}, credentials_file=path,
-                  profile="other").status == "NOT_FOUND"
+                  profile="other").status == "REJECTED"
     path.chmod(0o644)
     outcome = s3.run("probe", environment={}, credentials_file=path, profile="backup")
     assert outcome.status == "REJECTED" and "chmod 0600" in outcome.message
@@ -199,7 +199,7 @@ def test_credentials_of_a_command(s3):
 
 def test_credentials_nowhere(s3):
     outcome = s3.run("probe", environment={})
-    assert outcome.status == "NOT_FOUND" and "AWS_ACCESS_KEY_ID" in outcome.message
+    assert outcome.status == "REJECTED" and "AWS_ACCESS_KEY_ID" in outcome.message
 
 
 @pytest.mark.parametrize("changed", [

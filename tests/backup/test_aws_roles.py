@@ -89,3 +89,20 @@ def test_web_identity(tmp_path):
         finally:
             moto.kill()
     assert outcome.status == "OK" and all(key.startswith("ASIA") and len(token) > 100 for key, token in seen), outcome.text
+
+
+def test_credentials_are_renewed_before_the_server_rejects_them():
+    issued, seen = [], []
+
+    def agent(*_):
+        issued.append({**json.loads(credentials(len(issued))), "Expiration": "2020-01-01T00:00:00Z"})
+        return 200, {}, json.dumps(issued[-1]).encode()
+
+    def respond(method, path, query, body, headers):
+        seen.append(headers["x-amz-security-token"])
+        return 503, {"Retry-After": "10"}, b""  # the shortest interval between two renewals
+
+    with serving(agent) as uri, serving(respond) as endpoint:
+        outcome_of(start_tool("s3://bucket", "list", endpoint=endpoint, max_attempts=2,
+                              environment={"AWS_CONTAINER_CREDENTIALS_FULL_URI": uri}))
+    assert seen == ["session-0", "session-1"]

@@ -43,6 +43,7 @@ struct test_run {
     uint64_t cluster_id; /* of the scratch state */
     uint64_t member_id;
     bool is_known; /* the result identifies its archive */
+    bool is_fetching;
 };
 
 /* ---- The work directory ---- */
@@ -288,8 +289,9 @@ static int restore(struct test_run *test_run, struct sr_err *err)
 static bool is_backup_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
     struct sr_err other = {0};
-    bool is_fault = status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
-                    status == SR_FORMAT;
+    /* During a download, the last two are the target's, even if it has recovered since. */
+    bool is_fault = status == SR_CORRUPT || status == SR_NOT_FOUND ||
+                    (!test_run->is_fetching && (status == SR_REJECTED || status == SR_FORMAT));
     /* The cluster's own secret must decrypt its backups; a recovery key may be foreign. */
     is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
@@ -342,7 +344,9 @@ static int run_test(struct test_run *test_run, struct sr_err *err)
 {
     SR_TRY(make_workdir(test_run, err));
     SR_TRY(make_plan(test_run, err));
+    test_run->is_fetching = true;
     SR_TRY(fetch_archives(test_run, err));
+    test_run->is_fetching = false;
     return restore(test_run, err);
 }
 

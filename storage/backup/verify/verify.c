@@ -516,11 +516,35 @@ static int verify_segments(struct verifier *verifier, struct sr_err *err)
     return status;
 }
 
+static int stop_listing(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    (void)arg, (void)object;
+    return sr_err_set(err, SR_EXISTS, "the listing is not empty");
+}
+
+/* Backups that vanished were skipped as pruned. But pruning leaves a full backup, unlike unmounting
+ * a disk whose mount point is the target. */
+static int check_not_emptied(const struct sr_planner *planner, struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_err cause = {0};
+    sr_object_prefix(planner->full[0].cluster_id, SR_ARCHIVE_FULL, prefix);
+    int status = sr_target_list(planner->target, prefix, stop_listing, NULL, &cause);
+    if (status == SR_OK) {
+        return sr_err_set(err, SR_NOT_FOUND, "%s: the backups disappeared during the verification",
+                          sr_target_title(planner->target));
+    }
+    return status == SR_EXISTS ? SR_OK : sr_err_set(err, status, "%s", cause.text);
+}
+
 static int verify_objects(struct verifier *verifier, struct sr_err *err)
 {
     SR_TRY(sr_plan_list(&verifier->planner, err));
     SR_TRY(verify_full_backups(verifier, err));
     SR_TRY(verify_incrementals(verifier, err));
+    if (verifier->planner.full_count > 0) {
+        SR_TRY(check_not_emptied(&verifier->planner, err));
+    }
     if (verifier->needed.point.epoch > 0) {
         SR_TRY(verify_subject_keys(verifier, err));
     }

@@ -23,7 +23,7 @@ class Bucket:
             self.objects.setdefault(path, body) if query else self.objects.update({path: body})
             return 200, {"ETag": '"1"'}, b""
         if path not in self.objects and path != "/bucket":
-            return 404, {}, b""
+            return 404, {}, b"<Error><Code>NoSuchKey</Code></Error>"
         if method == "DELETE":
             del self.objects[path]
             return 204, {}, b""
@@ -31,7 +31,8 @@ class Bucket:
 
 
 @contextlib.contextmanager
-def serving(respond):
+def serving(respond, tls=None):
+    """Yields the URL of a server that calls respond. tls is an ssl.SSLContext."""
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
@@ -53,16 +54,18 @@ def serving(respond):
                     if self.command != "HEAD":
                         self.wfile.write(piece)
 
-        do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_one
+        do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = do_CONNECT = handle_one
 
         def log_message(self, *_):
             pass
 
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.daemon_threads = True
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    if tls:
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
     try:
-        yield f"http://127.0.0.1:{server.server_port}"
+        yield f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}"
     finally:
         server.shutdown()
         server.server_close()

@@ -281,7 +281,10 @@ static void test_probe(void **state)
     snprintf(away, sizeof(away), "%s.away", dir);
     assert_int_equal(rename(dir, away), 0);
     assert_int_equal(sr_target_probe(target, false, &err), SR_NOT_FOUND);
-    assert_int_equal(put("a", "x", false), SR_NOT_FOUND);
+    assert_int_equal(put("a", "x", true), SR_NOT_FOUND);
+    /* Its objects do not count as deleted. */
+    assert_int_equal(sr_target_head(target, "a", &(struct sr_target_object){0}, &err), SR_REJECTED);
+    assert_int_equal(sr_target_remove(target, "a", &err), SR_REJECTED);
     assert_int_equal(access(dir, F_OK), -1);
     assert_int_equal(rename(away, dir), 0);
     assert_int_equal(put("a", "x", false), SR_OK);

@@ -413,6 +413,20 @@ static void test_a_substituted_manifest_is_found(void **state)
 
 /* ---- Inconclusive tests ---- */
 
+static void test_a_rejected_download_gives_no_result(void **state)
+{
+    struct tester *tester = begin(2);
+    char path[PATH_MAX];
+    (void)state;
+    path_of(tester, SR_OBJECT_ARCHIVE, path);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(symlink("elsewhere", path), 0); /* unlike a mode, this rejects root too */
+    step(tester);
+    assert_int_equal(result_of(tester, ""), NOT_TESTED);
+    assert_int_equal(failed(tester, SR_RESTORE_TEST_REJECTED), 1);
+    end(tester);
+}
+
 static void test_an_unreachable_target_gives_no_result(void **state)
 {
     struct tester *tester = begin(2);
@@ -631,6 +645,7 @@ int main(void)
         cmocka_unit_test(test_a_missing_object_is_found),
         cmocka_unit_test(test_a_substituted_manifest_is_found),
         cmocka_unit_test(test_an_unreachable_target_gives_no_result),
+        cmocka_unit_test(test_a_rejected_download_gives_no_result),
         cmocka_unit_test(test_a_full_disk),
         cmocka_unit_test(test_stopped_in_the_middle),
         cmocka_unit_test(test_files_left_by_a_crash_are_removed),

@@ -334,6 +334,31 @@ static void test_concurrent_pruning_is_not_a_fault(void **state)
     assert_int_equal(remote->verified.incrementals, remote->incrementals);
 }
 
+static void unmount(struct remote *remote, const struct sr_manifest *manifest)
+{
+    char away[PATH_MAX + 8];
+    (void)manifest;
+    (void)snprintf(away, sizeof(away), "%s.away", remote->world->dir);
+    assert_int_equal(rename(remote->world->dir, away), 0);
+    assert_int_equal(mkdir(remote->world->dir, 0700), 0);
+    remote->meanwhile = NULL;
+}
+
+static void test_unmounting_is_not_taken_for_pruning(void **state)
+{
+    struct remote *remote = remote_make(backup_world());
+    struct sr_verify verify = verify_options(remote, 1);
+    struct sr_err cause = {0};
+    char away[PATH_MAX + 8];
+    (void)state;
+    remote->meanwhile = unmount;
+    assert_int_equal(sr_verify_all(&verify, &remote->verified, &cause), SR_NOT_FOUND);
+    assert_non_null(strstr(cause.text, "disappeared"));
+    (void)snprintf(away, sizeof(away), "%s.away", remote->world->dir);
+    assert_int_equal(rename(away, remote->world->dir), 0);
+    remote_free(remote);
+}
+
 /* ---- Batches ---- */
 
 static void test_batch_size_does_not_affect_the_result(void **state)
@@ -390,6 +415,7 @@ int main(void)
         cmocka_unit_test(test_a_corrupt_group_is_reported),
         cmocka_unit_test(test_missing_and_swapped_archives_are_reported),
         cmocka_unit_test(test_concurrent_pruning_is_not_a_fault),
+        cmocka_unit_test(test_unmounting_is_not_taken_for_pruning),
         cmocka_unit_test(test_batch_size_does_not_affect_the_result),
         cmocka_unit_test(test_gaps_are_detected_at_any_batch_size),
         cmocka_unit_test(test_cancellation),
