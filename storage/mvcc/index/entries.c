@@ -128,14 +128,23 @@ static int get_stored(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
     return sr_entries_decrypt(decryptor, txn, bytes_of(row), bytes_of(value), ret, err);
 }
 
-static int has_tombstone(struct sr_view *view, struct sr_bytes list_name, bool *ret,
+/* Leaves @ret empty if the list has no tombstone. */
+static int get_tombstone(struct sr_view *view, struct sr_bytes list_name, struct sr_buf *ret,
                          struct sr_err *err)
 {
-    SR_AUTO(sr_entry_close) struct sr_entry row = {0};
-    int status = get_stored(&view->decryptor, view->txn, name_tombstone(list_name, &row.name),
-                            &row.key, &view->err);
-    *ret = row.key.size > 0;
+    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+    int status =
+        get_stored(&view->decryptor, view->txn, name_tombstone(list_name, &name), ret, &view->err);
     return status == SR_OK ? SR_OK : sr_view_failed(view, err);
+}
+
+/* Returns the list that replaces the one with @tombstone, or an empty one if that is empty. */
+static struct sr_bytes successor_in(const struct sr_buf *tombstone)
+{
+    struct sr_reader reader = sr_reader_of(tombstone->data, tombstone->size);
+    struct sr_bytes list_name;
+    return sr_entry_list_next(&reader, &list_name) ? sr_read_bytes(&reader, sr_reader_left(&reader))
+                                                   : (struct sr_bytes){0};
 }
 
 /* Moves @cursor to a neighbor of @name, and reads that into @ret unless there is none. */
@@ -229,7 +238,11 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
     const struct sr_memtable_entry *list =
         get_recent(view, name_list(sr_buf_bytes(&ret->key), &list_name));
     if (list == NULL) {
-        return has_tombstone(view, sr_buf_bytes(&list_name), &ret->is_stale, err);
+        SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
+        SR_TRY(get_tombstone(view, sr_buf_bytes(&list_name), &tombstone, err));
+        ret->is_stale = tombstone.size > 0 &&
+                        !sr_entry_list_has(successor_in(&tombstone), sr_buf_bytes(&ret->name));
+        return SR_OK;
     }
     ret->is_stale = !sr_entry_list_has(sr_memtable_value(list), sr_buf_bytes(&ret->name));
     return SR_OK;
@@ -245,6 +258,13 @@ int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *re
         return SR_OK;
     }
     sr_lmdb_enter(&view->store->lmdb);
+    SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
+    SR_TRY(get_tombstone(view, sr_buf_bytes(&name), &tombstone, err));
+    if (tombstone.size > 0) {
+        struct sr_bytes list = successor_in(&tombstone);
+        sr_buf_append(ret, list.data, list.size);
+        return SR_OK;
+    }
     int status = get_stored(&view->decryptor, view->txn, sr_buf_bytes(&name), ret, &view->err);
     return status == SR_OK ? SR_OK : sr_view_failed(view, err);
 }
@@ -291,6 +311,7 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     struct sr_store *store = writer->store;
     SR_AUTO(sr_buf_wipe) struct sr_buf buffer = {0};
     SR_AUTO(sr_entry_close) struct sr_entry stored = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
     struct sr_bytes name = name_list(key, &buffer);
     struct sr_bytes old = {0};
     const struct sr_memtable_entry *recent = get_recent(writer, name);
@@ -299,8 +320,8 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     } else if (seek_stored(writer, name, false, &stored) != SR_OK) {
         return sr_view_failed(writer, err);
     } else if (sr_bytes_equal(sr_buf_bytes(&stored.name), name)) {
-        SR_TRY(has_tombstone(writer, name, &stored.is_stale, err));
-        old = stored.is_stale ? old : sr_buf_bytes(&stored.key);
+        SR_TRY(get_tombstone(writer, name, &tombstone, err));
+        old = tombstone.size > 0 ? successor_in(&tombstone) : sr_buf_bytes(&stored.key);
     }
     if (sr_bytes_equal(old, list)) {
         return SR_OK;
@@ -393,34 +414,52 @@ static int delete_entry(struct flush *flush, struct sr_bytes list_name, struct s
                : SR_OK;
 }
 
-/* Writes @list, and deletes the entries that only its stored version has. */
+/* Deletes the entries of @from that neither @list nor @kept has. */
+static int delete_entries(struct flush *flush, struct sr_bytes list_name, struct sr_bytes from,
+                          struct sr_bytes list, struct sr_bytes kept, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(from.data, from.size);
+    for (struct sr_bytes entry; next_missing(&reader, list, &entry);) {
+        if (!is_mark(entry) && !sr_entry_list_has(kept, entry)) {
+            SR_TRY(delete_entry(flush, list_name, entry, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* Writes @list, and deletes the entries that only its stored version has, or defers both. */
 static int write_list(struct flush *flush, struct sr_bytes name, struct sr_bytes list,
                       struct sr_err *err)
 {
-    struct sr_lmdb *lmdb = &flush->store->lmdb;
+    struct sr_store *store = flush->store;
     SR_AUTO(sr_buf_wipe) struct sr_buf old = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf buffer = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
-    bool defers = list.size == 0 && flush->deletions.left == 0;
-    SR_TRY(write_row(lmdb, flush->txn, name_tombstone(name, &tombstone),
-                     defers ? name : (struct sr_bytes){0}, err));
-    if (defers) {
-        return SR_OK;
+    struct sr_bytes tombstone_name = name_tombstone(name, &buffer);
+    SR_TRY(get_stored(&store->decryptor, flush->txn, name, &old, err));
+    SR_TRY(get_stored(&store->decryptor, flush->txn, tombstone_name, &tombstone, err));
+    /* No row will name the entries that only an earlier successor had. */
+    SR_TRY(delete_entries(flush, name, successor_in(&tombstone), list, sr_buf_bytes(&old), err));
+    if (old.size > 0 && flush->deletions.left == 0) {
+        sr_buf_wipe(&tombstone);
+        sr_buf_reserve(&tombstone, 1 + name.size + list.size);
+        sr_buf_append_u8(&tombstone, (uint8_t)name.size);
+        sr_buf_append(&tombstone, name.data, name.size);
+        sr_buf_append(&tombstone, list.data, list.size);
+        return write_row(&store->lmdb, flush->txn, tombstone_name, sr_buf_bytes(&tombstone), err);
     }
-    SR_TRY(get_stored(&flush->store->decryptor, flush->txn, name, &old, err));
-    struct sr_reader reader = sr_reader_of(old.data, old.size);
-    for (struct sr_bytes entry; next_missing(&reader, list, &entry);) {
-        if (!is_mark(entry)) {
-            SR_TRY(delete_entry(flush, name, entry, err));
-        }
+    if (tombstone.size > 0) {
+        SR_TRY(write_row(&store->lmdb, flush->txn, tombstone_name, (struct sr_bytes){0}, err));
     }
-    return write_row(lmdb, flush->txn, name, list, err);
+    SR_TRY(delete_entries(flush, name, sr_buf_bytes(&old), list, (struct sr_bytes){0}, err));
+    return write_row(&store->lmdb, flush->txn, name, list, err);
 }
 
-/* Removes the lists that have tombstones, as far as the deletions last. */
+/* Replaces the lists that have tombstones, as far as the deletions last. */
 static int remove_deferred(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
-    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
     for (;; sr_work_spend(&flush->deletions, 1)) {
         struct sr_idx_key buffer;
         MDB_val row =
@@ -436,11 +475,13 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
                                                      : sr_lmdb_failed(code, "read entries", err);
         }
         SR_TRY(sr_entries_decrypt(&store->decryptor, flush->txn, bytes_of(row), bytes_of(value),
-                                  &name, err));
-        if (name.data[0] != LIST_ID || name.size > UINT8_MAX) {
+                                  &tombstone, err));
+        struct sr_reader reader = sr_reader_of(tombstone.data, tombstone.size);
+        struct sr_bytes name = sr_read_bytes(&reader, sr_read_u8(&reader));
+        if (reader.failed || name.size < 2 || name.data[0] != LIST_ID) {
             return sr_err_set(err, SR_CORRUPT, "entries: names are out of order");
         }
-        SR_TRY(write_list(flush, sr_buf_bytes(&name), (struct sr_bytes){0}, err));
+        SR_TRY(write_list(flush, name, successor_in(&tombstone), err));
     }
 }
 

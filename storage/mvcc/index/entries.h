@@ -6,8 +6,8 @@
  *
  * A memtable gets changed lists and new entries. An entry is stale if a list in memory lacks it.
  * The flush compares each list with the stored one, and deletes and writes the entries that differ.
- * Once it has deleted many, it only adds a tombstone for each list that became empty. That makes
- * its entries stale too, and later flushes delete them.
+ * Once it has deleted many, it only adds a tombstone for each replaced list, which contains the
+ * successor. The entries that this lacks are stale too, and later flushes delete them.
  *
  * A function that returns a status fails only if the store fails.
  */
@@ -47,7 +47,7 @@ void sr_entry_append_hash(struct sr_buf *out, struct sr_bytes data);
  * to 256 bytes. The caller ignores a result of another index. @ret is zeroed or reused. */
 int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
                     struct sr_entry *ret, struct sr_err *err);
-/* Fills the empty @ret with the list of the record @key. That of a deleted record may be stale. */
+/* Fills the empty @ret with the list of the record @key. */
 int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *ret,
                     struct sr_err *err);
 /* How many lists mark the index @id as INDEXED or SKIPPED, including unpublished ones. */

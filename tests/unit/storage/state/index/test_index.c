@@ -455,6 +455,42 @@ static void a_flush_deletes_a_bounded_number_of_entries(void **state)
     assert_true(indexes_equal_scans(fixture->store));
 }
 
+/* Gives the records 100 to 199 the value @offset above their key, in one command. */
+static void renumber(struct fixture *fixture, int offset)
+{
+    Etcdserverpb__TxnRequest *request = txn_request();
+    for (int i = 100; i < 200; i++) {
+        then(request, op_put(record(text("%d", i), text("%d", i + offset))));
+    }
+    applied(fixture, txn(request));
+}
+
+static void a_flush_defers_the_deletions_of_updates_too(void **state)
+{
+    static const int offsets[] = {1, 0, 2000, 1950, 0, 3000};
+    struct fixture *fixture = *state;
+    applied(fixture, create("x", "*", "n", true));
+    renumber(fixture, 0);
+    fixture_flush(fixture);
+    fixture->options.memtable_entries_max = 10;
+    fixture_reopen(fixture);
+    renumber(fixture, 1000);
+    assert_int_equal(stored_rows(fixture), 10 * 2 + 90 * 4);
+    for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
+        renumber(fixture, offsets[i]);
+        fixture_flush(fixture);
+        fixture_reopen(fixture);
+        assert_true(indexes_equal_scans(fixture->store));
+        assert_int_equal(set(fixture, "a", text("%d", 199 + offsets[i])), SR_API_INDEX_DUPLICATE);
+    }
+    fixture_flush(fixture);
+    while (sr_store_has_work(fixture->store)) {
+        assert_int_equal(sr_store_flush(fixture->store, NULL), SR_OK);
+    }
+    assert_int_equal(stored_rows(fixture), 200);
+    assert_true(indexes_equal_scans(fixture->store));
+}
+
 static Strongroom__Command *random_change(uint64_t *seed)
 {
     int person = (int)(fixture_random(seed) % 8);
@@ -537,6 +573,7 @@ int main(void)
         TEST(a_record_is_found_at_its_first_matching_value),
         TEST(a_page_of_several_steps_shows_one_state),
         TEST(a_flush_deletes_a_bounded_number_of_entries),
+        TEST(a_flush_defers_the_deletions_of_updates_too),
         TEST(indexes_equal_scans_after_random_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
