@@ -242,7 +242,7 @@ log:
 #       # ca_file: /etc/strongroom/paris-ca.crt # the CAs of the server; default: the system's
 #       bytes_per_second: 0 # the limit for each of full backups, incremental backups, and restore tests; 0: no limit
 #       upload_concurrency: 3 # parts that are uploaded at once, 1 to 8; default 3
-#       # The size of an upload's parts, 5 MiB to 64 MiB; default 8 MiB. A full backup has at most 10,000.
+#       # The size of an upload's parts, 5 MiB to 64 MiB; default 8 MiB. A full backup uses at least 1/8,000 of the database.
 #       part_bytes: 8388608
 #       connect_timeout: 10s # the time to establish a connection, 100ms to 10m; default 10s
 #       stall_timeout: 30s # a request fails after this long without data, 100ms to 10m; default 30s

@@ -34,6 +34,10 @@ static int start_upload(struct upload *upload, struct sr_err *err)
     sr_object_name(attempt->prefix_id, attempt->job->kind, attempt->claim->sequence,
                    header.revision, SR_OBJECT_MANIFEST, attempt->manifest_name);
     struct sr_target_put_options options = {.retain_until_ms = attempt->locked_until_ms};
+    if (attempt->job->kind == SR_ARCHIVE_FULL) {
+        const struct sr_store_metrics *metrics = sr_store_metrics(attempt->job->context->store);
+        options.expected_bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
+    }
     SR_TRY(
         attempt_at_target(attempt, sr_target_put_begin(attempt->job->target, attempt->archive_name,
                                                        &options, &upload->handle, err)));

@@ -28,9 +28,9 @@
 
 #define SR_MANIFEST_FORMAT         1
 #define SR_MANIFEST_HASH_BYTES     32
-#define SR_MANIFEST_KEPT_MAX       1024  /* links to earlier full backups */
-#define SR_MANIFEST_GROUPS_MAX     65536 /* 512 GiB in groups of 8 MiB */
-#define SR_MANIFEST_TEXT_CHARS_MAX 255   /* of each name in it */
+#define SR_MANIFEST_KEPT_MAX       1024    /* links to earlier full backups */
+#define SR_MANIFEST_GROUPS_MAX     1048576 /* 8 TiB, the size of LMDB's map */
+#define SR_MANIFEST_TEXT_CHARS_MAX 255     /* of each name in it */
 
 /* Whether displayed text may contain @byte after @before (0: none). Control characters are
  * forbidden, including the non-ASCII ones that terminals interpret. */

@@ -17,9 +17,10 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
 
-#define LABEL         "strongroom owner 1"
-#define FIELD_CHARS   ((size_t)17) /* a number and its separator */
-#define READ_ATTEMPTS 3
+#define LABEL            "strongroom owner 1"
+#define FIELD_CHARS      ((size_t)17) /* a number and its separator */
+#define READ_ATTEMPTS    3
+#define OBJECT_BYTES_MAX ((size_t)4 * 1024 * 1024)
 
 static const char *name_of(struct sr_owner_version version, char out[SR_TARGET_NAME_MAX])
 {
@@ -145,8 +146,8 @@ int sr_owner_read(struct sr_target *target, struct sr_owner *ret, struct sr_err 
         if (ret->current.cluster_id == 0) {
             return SR_OK;
         }
-        status = sr_target_get_bytes(target, name_of(ret->current, name), SR_SIGNED_BYTES_MAX,
-                                     &file, &size, err);
+        status = sr_target_get_bytes(target, name_of(ret->current, name), OBJECT_BYTES_MAX, &file,
+                                     &size, err);
         if (status == SR_OK) {
             open_object((struct sr_bytes){file, size}, ret);
         }

@@ -16,7 +16,8 @@
 #include "base/err.h"
 #include "storage/encryption/archive_key.h"
 
-#define SR_SIGNED_BYTES_MAX ((size_t)4 * 1024 * 1024)
+/* The manifest of a backup of 8 TiB has 35 MiB. */
+#define SR_SIGNED_BYTES_MAX ((size_t)36 * 1024 * 1024)
 
 /* Sign @payload with the Ed25519 key of @seed and append the document to @out. SR_CRYPTO. */
 int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], struct sr_bytes payload,

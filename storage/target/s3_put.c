@@ -13,7 +13,8 @@
 #include "base/rfc3339.h"
 #include "storage/target/s3.h"
 
-#define SR_S3_PARTS_MAX 10000 /* S3's limit per upload */
+#define SR_S3_PARTS_MAX    10000 /* S3's limit per upload */
+#define EXPECTED_PARTS_MAX 8000
 
 struct sr_s3_part {
     bool used; /* being filled or uploaded */
@@ -167,7 +168,7 @@ static int parts_send(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_
     if (put->sent_count == SR_S3_PARTS_MAX) {
         return sr_err_set(err, SR_LIMIT,
                           "an object has at most %d parts of %zu bytes: increase part_bytes",
-                          SR_S3_PARTS_MAX, s3->part_bytes);
+                          SR_S3_PARTS_MAX, put->part_bytes);
     }
     grow_sent(put);
     part->number = put->sent_count;
@@ -419,6 +420,8 @@ int sr_s3_put_begin(struct sr_target *target, const char *name,
     put->part_bytes = options->single_request_bytes > put->s3->part_bytes
                           ? options->single_request_bytes
                           : put->s3->part_bytes;
+    size_t needed = (size_t)(options->expected_bytes / EXPECTED_PARTS_MAX);
+    put->part_bytes = needed > put->part_bytes ? needed : put->part_bytes;
     put->part_count = put->s3->upload_concurrency + 1;
     *ret = &put->base;
     return SR_OK;

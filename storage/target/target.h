@@ -93,7 +93,7 @@ struct sr_target_config {
     const char *proxy;           /* http://, https:// or socks5h://HOST:PORT */
     const char *ca_file;         /* PEM; default: the system's */
     unsigned upload_concurrency; /* default 3 */
-    uint64_t part_bytes;         /* default 8 MiB; 10,000 of them are the largest object */
+    uint64_t part_bytes;         /* default 8 MiB; see also expected_bytes */
     unsigned connect_timeout_ms; /* default 10000 */
     unsigned stall_timeout_ms;   /* the longest time without progress; default 30000 */
     unsigned max_attempts;       /* per request; default 6 (see sr_retry_wait_ms for the backoff) */
@@ -180,6 +180,8 @@ struct sr_target_put_options {
     /* Send an object of up to this size in one request, even if it exceeds part_bytes. A failure
      * then leaves no parts, which some servers cannot list. 0: part_bytes. */
     size_t single_request_bytes;
+    /* An estimate of the size, or 0. Parts are enlarged so that 25 % more than this fits. */
+    uint64_t expected_bytes;
     /* Check the guard again afterward, and remove the object if the result is SR_EXISTS. */
     bool withdraw;
 };

@@ -101,6 +101,8 @@ static bool set_number(struct tool *tool, const char *name, unsigned long long v
         config->virtual_host = value != 0;
     } else if (strcmp(name, "retain_until_ms") == 0) {
         tool->options.retain_until_ms = value;
+    } else if (strcmp(name, "expected_bytes") == 0) {
+        tool->options.expected_bytes = value;
     } else if (strcmp(name, "single_request_bytes") == 0) {
         tool->options.single_request_bytes = value;
     } else if (strcmp(name, "replace") == 0) {

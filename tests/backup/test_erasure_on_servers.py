@@ -211,6 +211,17 @@ def test_an_erasure_completes_on_rclone(fleet_on):
     assert sorted(restore(fleet, revision)) == [b"person/%d/a" % i for i in (2, 3, 4)]
 
 
+def test_the_parts_of_a_large_backup_are_enlarged(server_of, tmp_path):
+    """An upload has at most 10,000 parts. Only the first 12 MiB of this one are sent."""
+    server = server_of("Minio")
+    server.client().make_bucket("large")
+    s3, content = S3Target(server, "large", tmp_path), bytes(12 << 20)
+    with Faults(server) as proxy:
+        outcome = s3.put("a", content, endpoint=proxy.endpoint, part_bytes=5 << 20, expected_bytes=10000 * (6 << 20))
+    assert outcome.status == "OK" and s3.stored("a") == content
+    assert len({request.query for request in proxy.seen if "partNumber" in request.query}) == 2
+
+
 def test_a_single_request_leaves_no_parts(server_of, tmp_path):
     """The keys are uploaded like this, because MinIO does not list unfinished uploads by prefix."""
     server = server_of("Minio")

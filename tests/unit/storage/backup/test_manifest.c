@@ -244,6 +244,20 @@ static void a_manifest_from_another_implementation_is_read(void **state)
     sr_manifest_free(manifest);
 }
 
+static void a_manifest_describes_a_backup_of_the_largest_database(void **state)
+{
+    (void)state;
+    struct sr_err err = {0};
+    world.digests.bytes = UINT64_C(8) << 40;
+    world.digests.group_count = world.digests.bytes / SR_ARCHIVE_GROUP_BYTES;
+    SR_AUTO_PTR(sr_free)
+    uint8_t *groups = sr_calloc(world.digests.group_count, SR_ARCHIVE_DIGEST_BYTES);
+    world.digests.groups = groups;
+    struct file file = full_of(1, NULL);
+    assert_ok(open_file(&file, NULL, &err), &err);
+    sr_buf_close(&file.bytes);
+}
+
 static void bit_flips_are_rejected(void **state)
 {
     (void)state;
@@ -963,6 +977,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_manifest_round_trips),
         TEST(a_manifest_from_another_implementation_is_read),
+        TEST(a_manifest_describes_a_backup_of_the_largest_database),
         TEST(bit_flips_are_rejected),
         TEST(every_truncation_is_rejected),
         TEST(an_edited_manifest_is_rejected),

@@ -3,6 +3,7 @@
  * Tests that planning and downloading over several connections to a target give the same plan,
  * errors, and files as over one.
  */
+#include "storage/encryption/signed.h"
 #include "tests/unit/storage/backup/uploaded.h"
 
 #include "storage/backup/restore/fetch_all.h"
@@ -10,7 +11,7 @@
 
 #define TARGETS_MAX  8
 #define INCREMENTALS 45 /* more than two connections prefetch */
-#define LARGE        18 /* more maximum-size manifests than are kept in memory */
+#define LARGE        4  /* more maximum-size manifests than are kept in memory */
 
 /* ---- A target wrapper that counts requests and injects failures ---- */
 
@@ -291,7 +292,7 @@ static void test_large_manifests(void **state)
 {
     struct remote *remote = *state;
     struct sr_restore_options salvage = {.salvage = true};
-    static uint8_t large[4 * 1024 * 1024 + 1];
+    static uint8_t large[SR_SIGNED_BYTES_MAX + 1];
     struct sr_buf kept[LARGE] = {{0}};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     for (int i = 0; i < LARGE; i++) {
