@@ -186,7 +186,6 @@ static void report_result(int status, const struct sr_config_changes *changes,
 {
     char applied[LIST_BYTES];
     char deferred[LIST_BYTES];
-    results.is_rejected = status != SR_OK;
     if (status != SR_OK) {
         sr_log(SR_LOG_ERROR, "node", "reload rejected; configuration unchanged", "reason=\"%s\"",
                err->text);
@@ -218,6 +217,7 @@ int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, stru
     if (status != SR_OK) {
         changes->applied.count = changes->need_restart.count = 0;
     }
+    results.is_rejected = status != SR_OK || node->are_backups_rejected;
     report_result(status, changes, err);
     if (changes->applied.count > 0) {
         char names[LIST_BYTES];

@@ -75,7 +75,7 @@ SR_FINDING_KIND(revocation_local, SR_NOTICE, "if this persists, see docs/operati
 SR_FINDING_KIND(restart_check_failed, SR_WARNING,
                 "run `strongroomd --check` on it, and correct the cause before it stops");
 SR_FINDING_KIND(reload_rejected, SR_WARNING,
-                "correct its file, and run `strongroom cluster reload`");
+                "correct the error that its log shows, and run `strongroom cluster reload`");
 SR_FINDING_KIND(restart_needed, SR_NOTICE, "see docs/operations/rolling-restart.md");
 SR_FINDING_KIND(clock_jumped, SR_WARNING, "see StrongroomClockJumped in docs/operations/alerts.md");
 SR_FINDING_KIND(key_overdue, SR_WARNING, "run `strongroom key list`; see docs/operations/keys.md");

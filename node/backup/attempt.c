@@ -51,9 +51,14 @@ static int begin(struct attempt *attempt, struct sr_err *err)
     attempt->phase = ATTEMPT_UPLOADING;
     atomic_store(&job->metrics.progress_bytes, 0);
     sr_gauge_set(&job->metrics.in_progress, 1);
+    attempt->rules_epoch = sr_backup_rules_epoch(job->context->store);
+    attempt->rules_index = sr_store_applied_index(job->context->store);
+    attempt->has_new_rules = attempt->rules_epoch > job_rules_epoch(job, attempt->catalog);
     if (job->kind == SR_ARCHIVE_FULL) {
         attempt->is_requested = atomic_exchange(&job->requested, false);
         attempt->requested_revision = sr_store_revision(job->context->store);
+    }
+    if (job->kind == SR_ARCHIVE_FULL || attempt->has_new_rules) {
         await_flush(job);
     }
     return SR_OK;

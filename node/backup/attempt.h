@@ -36,6 +36,9 @@ struct attempt {
     int64_t since;              /* incremental: the start revision, exclusive */
     bool is_requested;          /* full: an operator has requested it */
     int64_t requested_revision; /* which it must then include */
+    bool has_new_rules;         /* users or the policy have changed since the last backup */
+    uint64_t rules_epoch; /* sr_backup_rules_epoch, which an archive has from rules_index on */
+    uint64_t rules_index;
 
     /* The archive. */
     struct sr_backup_secret *secret; /* owned; NULL once the manifest is signed */

@@ -25,6 +25,18 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
     return true;
 }
 
+uint64_t job_rules_epoch(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+{
+    uint64_t epoch = 0;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        if (strcmp(chain->target, job->config->name) == 0 && chain->rules_epoch > epoch) {
+            epoch = chain->rules_epoch;
+        }
+    }
+    return epoch;
+}
+
 /* Whether @newest is dated in the future and has been in the catalog for an entire schedule
  * interval. Then some clock was or is wrong, and without this check no backup would be due until
  * that date. */
@@ -111,6 +123,7 @@ static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__Back
     uint64_t interval_ns = job->context->config->incremental_interval_ms * UINT64_C(1000000);
     return job_since(job, catalog, &since) &&
            (sr_store_revision(job->context->store) > since ||
+            sr_backup_rules_epoch(job->context->store) > job_rules_epoch(job, catalog) ||
             sr_store_audit_span(job->context->store).head.number >
                 sr_backup_audit_since(catalog, job->config->name, since)) &&
            (job->last_attempt_ns == 0 ||

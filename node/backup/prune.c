@@ -23,7 +23,6 @@
 #include "node/backup/prefix.h"
 #include "node/backup/retention.h"
 #include "proto/command.h"
-#include "storage/state/audit/audit.h"
 
 /* Incomplete uploads older than this are considered abandoned. */
 #define CLEAN_AGE_MS UINT64_C(86400000)
@@ -315,8 +314,8 @@ static void find_incrementals(struct prune *prune)
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     prune->incremental_until = sr_retention_incremental_bound(
         prune->job->context->config, prune->list, prune->count, prune->now_ms);
-    /* Those at the revision of a full backup may have later entries of the audit log. */
-    prune->incremental_until -= sr_store_audit_epoch(prune->job->context->store) > 0;
+    /* Those at the revision of a full backup may have later audit entries, users, or policies. */
+    prune->incremental_until--;
     sr_object_prefix(prune->prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
     (void)sr_target_list(prune->job->target, prefix, each_incremental, prune, &err);
 }

@@ -80,6 +80,7 @@ static int read_and_encrypt(struct attempt *attempt, const struct sr_archive_sin
     if (attempt->job->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &attempt->info, err);
     }
+    options.allows_empty = attempt->has_new_rules;
     options.audit_since =
         sr_backup_audit_since(attempt->catalog, attempt->job->config->name, attempt->since);
     return sr_archive_write_incremental(context->store, attempt->since, 0, &options, sink,

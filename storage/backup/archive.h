@@ -84,6 +84,7 @@ struct sr_archive_options {
     const struct sr_archive_keys *keys;
     int level;            /* of zstd; 0: 1 */
     uint64_t audit_since; /* the last entry of the audit log that is backed up already */
+    bool allows_empty;    /* as in struct sr_incremental_bounds */
     uint64_t cluster_id;  /* the id in the header; 0: that of the store */
 };
 

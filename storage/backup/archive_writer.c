@@ -257,9 +257,11 @@ int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t 
     struct sr_incremental_reader *reader = NULL;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_INCREMENTAL};
     struct sr_incremental_info info;
-    SR_TRY_PREFIX(sr_incremental_reader_open(
-                      store, (struct sr_incremental_bounds){since, until_max, options->audit_since},
-                      &reader, err),
+    SR_TRY_PREFIX(sr_incremental_reader_open(store,
+                                             (struct sr_incremental_bounds){since, until_max,
+                                                                            options->audit_since,
+                                                                            options->allows_empty},
+                                             &reader, err),
                   err, "write an archive");
     sr_incremental_reader_info(reader, &info);
     header.cluster_id = cluster_of(store, options);

@@ -34,6 +34,7 @@ struct sr_incremental_bounds {
     int64_t since;        /* the revisions after this one */
     int64_t until_max;    /* 0: no bound */
     uint64_t audit_since; /* and the entries of the audit log after this one */
+    bool allows_empty;    /* even if there are none, for the users and the policy */
 };
 
 /* Starts reading what @store has flushed within @bounds. SR_NOT_FOUND, with a text: nothing has

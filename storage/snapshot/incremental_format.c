@@ -111,9 +111,8 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
         header.dictionaries = sr_read_bytes(&reader, sr_read_u32(&reader));
     }
     if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
-        info->since > info->until || (info->since == info->until && !header.has_audit) ||
-        info->until == INT64_MAX || info->index == 0 || info->compact_revision < -1 ||
-        info->compact_revision > info->until) {
+        info->since > info->until || info->until == INT64_MAX || info->index == 0 ||
+        info->compact_revision < -1 || info->compact_revision > info->until) {
         return sr_err_set(err, SR_CORRUPT, "invalid incremental backup header");
     }
     *ret = header;

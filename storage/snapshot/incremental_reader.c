@@ -71,8 +71,8 @@ static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view
                                  view->txn, &reader->audit_record, NULL, err);
 }
 
-static int load_state(struct sr_incremental_reader *reader, struct sr_view *view, int64_t until_max,
-                      struct sr_err *err)
+static int load_state(struct sr_incremental_reader *reader, struct sr_view *view,
+                      struct sr_incremental_bounds bounds, struct sr_err *err)
 {
     struct sr_incremental_info *info = &reader->info;
     struct sr_compaction compaction;
@@ -88,7 +88,8 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
         return sr_err_set(err, SR_INVALID, "revision %lld is in the future; the latest is %lld",
                           (long long)info->since, (long long)state.revision);
     }
-    if ((info->since >= state.revision && reader->audit_after == info->audit.head.number) ||
+    if ((!bounds.allows_empty && info->since >= state.revision &&
+         reader->audit_after == info->audit.head.number) ||
         state.applied_index == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "no changes");
     }
@@ -98,7 +99,8 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
             "compaction to revision %lld has removed required history; a full backup is needed",
             (long long)compaction.target);
     }
-    info->until = until_max > 0 && until_max < state.revision ? until_max : state.revision;
+    info->until = bounds.until_max > 0 && bounds.until_max < state.revision ? bounds.until_max
+                                                                            : state.revision;
     info->index = state.applied_index;
     info->term = state.term;
     info->at_point = info->until == state.revision;
@@ -119,7 +121,7 @@ static int pin_and_load(struct sr_incremental_reader *reader, struct sr_incremen
     SR_TRY(sr_pin_begin(store, &reader->pin, err));
     reader->pinned = true;
     SR_TRY(sr_view_open(store, &view, err));
-    SR_TRY(load_state(reader, view, bounds.until_max, err));
+    SR_TRY(load_state(reader, view, bounds, err));
     SR_TRY(sr_snapshot_requests_find(store, view, info->since, info->until,
                                      &reader->position.request, &reader->request_end, err));
     return sr_snapshot_leases_read_since(view, info->since, &reader->leases, err);

@@ -77,6 +77,20 @@ def test_it_skips_an_endpoint_that_is_down(dev):
             assert "revision" in curl_put(f"{url}/v3/kv/put")
 
 
+def test_it_drops_the_request_of_a_client_that_left_while_it_connected(dev):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        endpoints = f"https://127.0.0.1:{silent.getsockname()[1]},{dev['STRONGROOM_ENDPOINTS']}"
+        with proxy(dev, "--listen=127.0.0.1:0", "--endpoints", endpoints) as url:
+            with socket.create_connection(("127.0.0.1", port_of(url)), WAIT_TIMEOUT_S) as client:
+                client.sendall(b'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{"key":"bGF0ZQ=="}')
+                client.shutdown(socket.SHUT_WR)
+                silent.accept()[0].close()
+                with contextlib.suppress(ConnectionResetError):
+                    client.recv(1)
+            assert "revision" in curl_put(f"{url}/v3/kv/put")
+    assert run("etcdctl", "get", "late", env=dev).stdout == ""
+
+
 def test_it_verifies_the_node(dev, tmp_path):
     run(STRONGROOM, "cert", "create-ca", "--dir", tmp_path / "pki")
     with proxy(dev, "--listen=127.0.0.1:0", "--cacert", tmp_path / "pki/ca.crt") as url:

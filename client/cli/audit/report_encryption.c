@@ -9,6 +9,7 @@
 #include "client/cli/audit/report.h"
 #include "client/cli/erasure/erase_print.h"
 #include "client/cli/erasure/hold.h"
+#include "proto/backup_service.pb-c.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "storage/encryption/archive_key.h"
@@ -72,14 +73,36 @@ static void add_decryption_key(struct report *report, json_t *rows, const char *
     }
 }
 
+/* The finding outlasts the backups, as their copies and moved audit entries do. */
+static void check_earlier_keys(struct report *report)
+{
+    const Strongroom__V1__BackupStatusResponse *status =
+        report_call(report, "/strongroom.v1.Backup/Status", NULL,
+                    &strongroom__v1__backup_status_response__descriptor);
+    const Strongroom__BackupCatalog *catalog = status != NULL ? status->catalog : NULL;
+    for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        if (chain->kind == SR_ARCHIVE_FULL && chain->keys_since > 0) {
+            report_add_finding(
+                report, REPORT_NOTE,
+                "The recovery keys have changed. The earlier keys still decrypt what was stored at "
+                "%s "
+                "before, as could a future quantum computer unless they were hybrid.",
+                chain->target);
+        }
+    }
+}
+
 void report_encryption(struct report *report)
 {
     report_add_finding(
         report, REPORT_OK,
         "Without the keys below, yes. Values, key names, and logs are encrypted with AES-256, on "
         "disk and in backups, and no setting disables this. The number and sizes of records are "
-        "visible. A disk together with its master key also decrypts the backups.");
+        "visible. A disk together with its master key also decrypts the backups, as do the "
+        "recovery keys that were in use when each was made.");
     list_keys(report, "Decryption keys", add_decryption_key);
+    check_earlier_keys(report);
 }
 
 static void add_age(struct report *report, json_t *rows, const char *member,

@@ -212,7 +212,8 @@ void backup_print_status(const BackupStatus *status)
         puts("rehearsal: this cluster makes no backups");
     }
     if (status->n_targets == 0) {
-        puts("this node makes no backups: its configuration has no backup section");
+        puts("this node makes no backups: the policy has no backup section, or the node cannot use "
+             "it; see its log");
         return;
     }
     if (status->catalog->epoch == 0) {

@@ -78,7 +78,9 @@ static bool relay_to(struct proxy_server *server, struct endpoint *endpoint, int
     bool is_connected = status == SR_OK;
     atomic_store(&endpoint->avoid_until_ns, is_connected ? 0 : sr_clock_monotonic_ns() + AVOID_NS);
     if (is_connected) {
-        status = sr_blocking_relay(node, fd, &err);
+        /* The request of a client that gave up meanwhile could overwrite its later writes. */
+        bool has_left = poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) > 0;
+        status = has_left ? SR_OK : sr_blocking_relay(node, fd, &err);
         shutdown(fd, SHUT_WR); /* the client need not wait for the TLS shutdown */
         sr_blocking_close(node);
     }

@@ -108,13 +108,12 @@ static bool add_incremental(struct sr_planner *planner, struct sr_manifest *mani
     return planner->is_linking;
 }
 
-/* Whether @manifest has something that @plan lacks: revisions, or only entries of the audit log. */
+/* Whether @manifest has something that @plan lacks: revisions, or changes that have none. */
 static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
-    return body->until_revision > plan->revision ||
-           (body->until_revision == plan->revision &&
-            body->audit_until > sr_plan_last(plan)->body->audit_until);
+    return body->until_revision > plan->revision || (body->until_revision == plan->revision &&
+                                                     body->index > sr_plan_last(plan)->body->index);
 }
 
 /* Open the incremental backups after the full one, up to the bound. */
@@ -123,9 +122,9 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
     struct sr_plan *plan = planner->plan;
     size_t first = 0;
     plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
-    /* The audit log grows without revisions. */
-    int64_t covered = plan->revision - (sr_plan_base(plan)->body->audit_until > 0);
-    while (first < planner->incremental_count && planner->incrementals[first].revision <= covered) {
+    /* The audit log, users, and the policy change without revisions. */
+    while (first < planner->incremental_count &&
+           planner->incrementals[first].revision < plan->revision) {
         first++;
     }
     if (!is_done(planner)) {
@@ -279,8 +278,12 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan)
 bool sr_plan_stops_within(const struct sr_plan *plan)
 {
     const struct sr_manifest *last = sr_plan_last(plan);
+    bool adds_no_revision =
+        plan->step_count > 1 &&
+        plan->steps[plan->step_count - 2]->body->until_revision == last->body->until_revision;
+    uint64_t last_ms = adds_no_revision ? last->body->started_ms : last->body->newest_change_ms;
     return (plan->until_revision != 0 && last->body->until_revision > plan->until_revision) ||
-           (plan->until_ms != 0 && last->body->newest_change_ms > plan->until_ms);
+           (plan->until_ms != 0 && last_ms > plan->until_ms);
 }
 
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key)

@@ -126,6 +126,15 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
     return compare_hash(staging, result, err);
 }
 
+static uint64_t until_index(const struct sr_plan *plan)
+{
+    size_t last = plan->step_count - 1;
+    while (last > 0 && plan->steps[last]->body->started_ms > plan->until_ms) {
+        last--;
+    }
+    return plan->until_ms == 0 ? 0 : plan->steps[last]->body->index;
+}
+
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err)
 {
     struct sr_stage_result result = {0};
@@ -134,6 +143,7 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     stage->staged.from_cluster_id = stage->plan->cluster_id;
     stage->staged.until_revision = stage->plan->until_revision;
     stage->staged.until_ms = stage->plan->until_ms;
+    stage->staged.until_index = until_index(stage->plan);
     stage->staged.stopping = stage->stopping;
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     SR_TRY(sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target, *stage->keys,

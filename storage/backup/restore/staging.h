@@ -32,9 +32,10 @@ struct sr_staged_options {
     struct sr_bytes membership;               /* packed; empty: the leader creates it */
     int64_t until_revision;                   /* stop at this revision; 0: no bound */
     uint64_t until_ms;                        /* stop at the state of this time; 0: no bound */
-    bool skips_revisions;                     /* continue at sr_first_revision for origin.time_ms */
-    bool drops_policy;                        /* the new cluster takes its initial policy instead */
-    bool limits_leases; /* finish fails with SR_LIMIT if a lease exceeds SR_LEASE_WEIGHT_MAX */
+    uint64_t until_index; /* of the last archive that started by until_ms; 0: no bound */
+    bool skips_revisions; /* continue at sr_first_revision for origin.time_ms */
+    bool drops_policy;    /* the new cluster takes its initial policy instead */
+    bool limits_leases;   /* finish fails with SR_LIMIT if a lease exceeds SR_LEASE_WEIGHT_MAX */
     /* Mark the new state as compacted at its last revision. Then clients that watch from an earlier
      * revision get an error, and throw their caches away. */
     bool mark_compacted;

@@ -194,7 +194,6 @@ static void begin_audit(struct sr_staged *staged, const struct sr_incremental_he
     uint64_t head = staged->state.audit.head.number;
     bool is_newer = info->audit.head.number > head;
 
-    staged->added = is_newer && info->until == staged->state.revision;
     staged->imports_audit = is_newer && info->audit.base.number <= head;
     if (staged->imports_audit) {
         staged->state.audit = header->audit_log;
@@ -215,6 +214,13 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
 
 /* ---- Chunks ---- */
 
+/* Whether an archive has no new revision, but a later state within the bound, as of the users. */
+static bool adds_only_state(const struct sr_staged *staged, const struct sr_incremental_info *info)
+{
+    return info->until == staged->state.revision && info->index > staged->state.applied_index &&
+           (staged->options.until_index == 0 || info->index <= staged->options.until_index);
+}
+
 int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                               struct sr_err *err)
 {
@@ -226,6 +232,7 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
     case SR_INCREMENTAL_HEADER:
         status = sr_incremental_header_unpack(chunk->data, &header, err);
         staged->incremental = header.info;
+        staged->added = adds_only_state(staged, &header.info);
         begin_audit(staged, &header);
         sr_buf_wipe(&staged->next_users);
         sr_buf_append(&staged->next_users, header.users_record.data, header.users_record.size);

@@ -554,6 +554,7 @@ static void advance_chain(struct catalog_builder *builder,
     chain->unlisted_revision = completion->unlisted_revision;
     chain->audit_until = completion->audit_until;
     chain->audit_expired = completion->audit_expired;
+    chain->rules_epoch = completion->rules_epoch;
     chain->finished_ms = completion->finished_ms;
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;

@@ -98,6 +98,8 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
  * or its backups would have a gap. @with_incrementals: incremental backups are made. */
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_incrementals);
+/* Counts the applied changes of users and the policy, which have no revision. Any thread. */
+uint64_t sr_backup_rules_epoch(const struct sr_store *store);
 /* Returns how many backups the current secret has encrypted, at the targets in @catalog. */
 uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog);
 

@@ -241,3 +241,9 @@ int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret
     sr_system_record_unref(system_record);
     return status;
 }
+
+uint64_t sr_backup_rules_epoch(const struct sr_store *store)
+{
+    return atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) +
+           atomic_load(&store->record_epochs[SR_SYSTEM_POLICY]);
+}

@@ -14,15 +14,17 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness import messages
 from harness.admin import wait_blocked, wait_unready
 from harness.audit import cluster as audited
 from harness.audit.cluster import now
-from harness.backup.restore import BackedUpCluster, listing, write
+from harness.backup.restore import BackedUpCluster, listing, time_between_writes, write
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
 from harness.erasure import cluster as erasing
 from harness.erasure.cluster import restore_new_cluster
+from harness.settings import configure
 
 
 @pytest.fixture
@@ -403,3 +405,39 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
         assert "as they were then" in restore_new_cluster(deployment, "--at", str(point), "--old-users").stdout
         deployment.start()
         assert access(cluster) == before and can_log_in("first")
+
+
+@pytest.mark.parametrize("is_audited", [False, True])
+def test_users_that_change_between_writes_are_restored(tmp_path, is_audited):
+    deployment = BackedUpCluster(tmp_path, size=1)
+    cluster = deployment.cluster
+
+    def backed_up_epoch():
+        with cluster.nodes[0].channel() as channel:
+            status = channel.unary_unary("/strongroom.v1.Backup/Status")(b"", timeout=WAIT_TIMEOUT_S)
+        return max(chain.rules_epoch for chain in messages.BackupStatusResponse.FromString(status).catalog.chain)
+
+    def change_user(*words):
+        before = backed_up_epoch()
+        cluster.strongroom("user", *words)
+        wait_for(lambda: backed_up_epoch() > before, "a backup of the change")
+
+    def restored_users(*options):
+        restored = restore_new_cluster(deployment, *options)
+        assert restored.returncode == 0, restored.stderr
+        deployment.start()
+        return cluster.etcdctl("user", "list").stdout.split()
+
+    with contextlib.closing(cluster):
+        configure(cluster.nodes[0], {"audit.enabled": is_audited})
+        cluster.start()
+        cluster.put("a", "1")
+        deployment.wait_backed_up()
+        change_user("add", "ann", "--no-password")
+        point = time_between_writes()
+        change_user("add", "bob", "--no-password")
+        cluster.put("a", "2")
+        deployment.wait_backed_up()
+        change_user("delete", "ann")
+        assert restored_users() == ["bob"]
+        assert restored_users("--at", point, "--old-users") == ["ann"]

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from harness.admin import metric
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.erasure.investigator import Investigator
@@ -61,6 +62,8 @@ def test_a_node_with_an_older_openssl_rejects_a_hybrid_key_and_still_serves(depl
     cluster.strongroom("key", "generate", "recovery", "--no-hybrid", "--out", path / "recovery.pub")
     cluster.start()
     assert "not hybrid" in report(cluster)
+    deployment.wait_backed_up()
+    assert "earlier keys" not in report(cluster)
     policy = cluster.strongroom("policy", "show").stdout
     (path / "hybrid.yaml").write_text(policy.replace((path / "recovery.pub").read_text().strip(), hybrid))
     assert NEEDS_NEWER in cluster.strongroom("policy", "apply", path / "hybrid.yaml", nodes=[older], check=False).stderr
@@ -68,8 +71,10 @@ def test_a_node_with_an_older_openssl_rejects_a_hybrid_key_and_still_serves(depl
     cluster.strongroom("policy", "apply", path / "hybrid.yaml", nodes=[newer])
     wait_for(lambda: "this node makes no backups" in older.log(), "the older node to follow the policy")
     cluster.strongroom("cluster", "reload")
+    assert metric(older, "reload_rejected") == 1
     cluster.put("ada", "penicillin", nodes=[older])
     cluster.strongroom("backup", "create", nodes=[newer])
+    assert "The earlier keys still decrypt" in report(cluster)
     deployment.end()
     assert deployment.restore().returncode == 0
 

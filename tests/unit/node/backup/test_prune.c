@@ -235,16 +235,16 @@ static void test_old_and_unneeded_incremental_backups_are_pruned(void **state)
                      30); /* no backup is tested, so a restore may need them all */
     mark_tested(world, 4);
     live(world, 1); /* those superseded by the fourth full backup are now older than a day */
-    assert_int_equal(expect_incrementals(world), 31 - 3);
+    assert_int_equal(expect_incrementals(world), 31 - 2); /* except the one at its revision */
     mark_tested(world, 31);
     live(world, 1); /* of the others, those that are older than a day */
-    assert_int_equal(expect_incrementals(world), 32 - 8);
+    assert_int_equal(expect_incrementals(world), 32 - 7);
     world->members[0].kill_at = KILL_AFTER_PRUNE;
     live(world, 1);
     assert_int_equal(world->kills, 1);
     world_restart(world, 1);
     live(world, 3);
-    assert_int_equal(expect_incrementals(world), 36 - 12);
+    assert_int_equal(expect_incrementals(world), 36 - 11);
     world_close(world);
 }
 

@@ -13,7 +13,7 @@ static int64_t until_of(const struct sr_manifest *manifest)
 }
 
 /* Asserts that each step starts at or before the end of the previous one, and advances the
- * revision. */
+ * state. */
 static void check_steps(const struct sr_plan *plan)
 {
     uint64_t bytes = 0;
@@ -22,7 +22,8 @@ static void check_steps(const struct sr_plan *plan)
     for (size_t i = 1; i < plan->step_count; i++) {
         assert_int_equal(plan->steps[i]->body->kind, SR_ARCHIVE_INCREMENTAL);
         assert_true(plan->steps[i]->body->since_revision <= until_of(plan->steps[i - 1]));
-        assert_true(until_of(plan->steps[i]) > until_of(plan->steps[i - 1]));
+        assert_true(until_of(plan->steps[i]) >= until_of(plan->steps[i - 1]));
+        assert_true(plan->steps[i]->body->index > plan->steps[i - 1]->body->index);
     }
     for (size_t i = 0; i < plan->step_count; i++) {
         bytes += plan->steps[i]->body->size;
