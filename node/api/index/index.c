@@ -234,8 +234,11 @@ static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     Strongroom__V1__IndexStatus *list[SR_INDEXES_MAX];
     for (size_t i = 0; i < state->n_indexes; i++) {
         indexes[i] = *state->indexes[i];
-        indexes[i].records = sr_entries_count(store, indexes[i].id, SR_ENTRY_INDEXED);
-        indexes[i].skipped = sr_entries_count(store, indexes[i].id, SR_ENTRY_SKIPPED);
+        /* A member that has installed a snapshot lacks the entries of a failed build. */
+        if (indexes[i].state != STRONGROOM__V1__INDEX_STATUS__STATE__FAILED) {
+            indexes[i].records = sr_entries_count(store, indexes[i].id, SR_ENTRY_INDEXED);
+            indexes[i].skipped = sr_entries_count(store, indexes[i].id, SR_ENTRY_SKIPPED);
+        }
         list[i] = &indexes[i];
     }
     response.indexes = list;

@@ -15,7 +15,8 @@
 static bool step(struct sr_blob_task *task, struct sr_blob_scan *scan,
                  const struct sr_controller_loop_options *node)
 {
-    int status = sr_blob_scan_step(scan, node->store, sr_clock_wall_ms(), &(struct sr_err){0});
+    uint64_t commit_ms = sr_commit_clock(sr_clock_wall_ms());
+    int status = sr_blob_scan_step(scan, node->store, commit_ms, &(struct sr_err){0});
     if (scan->count > 0) {
         Strongroom__BlobGarbage garbage = STRONGROOM__BLOB_GARBAGE__INIT;
         garbage.keys = scan->keys;

@@ -28,7 +28,7 @@ static int needs_reference(struct sr_view *view, const struct sr_blob_name *name
 }
 
 /* Examines the key at the position. Moves that past a blob whose chunks are needed. */
-static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t wall_ms,
+static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t now_ms,
                    struct sr_work *work, struct sr_err *err)
 {
     const struct sr_blob_name name = scan->position;
@@ -37,7 +37,7 @@ static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t wal
     bool is_needed = false;
     SR_TRY(sr_blob_get_upload(view, name.id, (struct sr_bytes){0}, &upload, &ttl, err));
     if (name.part == SR_BLOB_UPLOAD) {
-        is_needed = ttl > 0 && wall_ms < upload.time_ms + (uint64_t)ttl * 1000;
+        is_needed = ttl > 0 && now_ms < upload.time_ms + (uint64_t)ttl * 1000;
     } else if (name.part == SR_BLOB_REFERENCE) {
         SR_TRY(needs_reference(view, &name, work, &is_needed, err));
     } else if (upload.mod_revision != 0 || memcmp(scan->in_use, name.id, sizeof(name.id)) == 0) {
@@ -74,7 +74,7 @@ static int advance(struct sr_blob_scan *scan, struct sr_view *view, struct sr_wo
     }
 }
 
-int sr_blob_scan_step(struct sr_blob_scan *scan, struct sr_store *store, uint64_t wall_ms,
+int sr_blob_scan_step(struct sr_blob_scan *scan, struct sr_store *store, uint64_t now_ms,
                       struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
@@ -89,7 +89,7 @@ int sr_blob_scan_step(struct sr_blob_scan *scan, struct sr_store *store, uint64_
             return SR_OK;
         }
         SR_TRY(status);
-        SR_TRY(examine(scan, view, wall_ms, &work, err));
+        SR_TRY(examine(scan, view, now_ms, &work, err));
     }
     return SR_AGAIN;
 }

@@ -20,9 +20,10 @@ struct sr_blob_scan {
     struct sr_blob_name names[SR_BLOB_GARBAGE_KEYS_MAX];
 };
 
-/* Examines a bounded number of keys. @wall_ms is the time since 1970. SR_AGAIN: there are more.
- * After SR_OK, the next step starts a new pass. Or the error of a view. */
-int sr_blob_scan_step(struct sr_blob_scan *scan, struct sr_store *store, uint64_t wall_ms,
+/* Examines a bounded number of keys. @now_ms is from sr_commit_clock, as are the times of chunks.
+ * SR_AGAIN: there are more. After SR_OK, the next step starts a new pass. Or the error of a view.
+ */
+int sr_blob_scan_step(struct sr_blob_scan *scan, struct sr_store *store, uint64_t now_ms,
                       struct sr_err *err);
 
 #endif

@@ -4,7 +4,6 @@
  */
 #include "storage/state/blob/read.h"
 
-#include "proto/shared.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
 
@@ -56,17 +55,11 @@ static int find_version(struct sr_view *view, struct sr_bytes key, int64_t revis
         *ret_error = SR_API_FUTURE_REVISION;
         return SR_INVALID;
     }
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
-    int64_t compacted = sr_view_compact_revision(view);
-    SR_TRY(sr_key_compact_revision(view, policy, key, &compacted, err));
-    if (revision >= compacted &&
-        !sr_view_lacks_history(view, &(struct sr_interval){.begin = key}, revision)) {
-        *ret_error = SR_API_BLOB_NOT_FOUND;
-        return sr_view_get(view, key, revision, ret, err);
-    }
-    *ret_error = SR_API_COMPACTED;
-    SR_TRY(sr_view_get(view, key, compacted > revision ? compacted : revision, ret, err));
-    return ret->mod_revision == revision ? SR_OK : SR_INVALID;
+    bool is_compacted = sr_view_lacks_history(view, &(struct sr_interval){.begin = key}, revision);
+    *ret_error = is_compacted ? SR_API_COMPACTED : SR_API_BLOB_NOT_FOUND;
+    SR_TRY(sr_view_get(view, key, revision, ret, err));
+    SR_TRY(sr_view_check_retained(view, key, ret, err));
+    return !is_compacted || ret->mod_revision == revision ? SR_OK : SR_INVALID;
 }
 
 int sr_blob_find(struct sr_view *view, struct sr_bytes key, int64_t *revision, struct sr_blob *ret,

@@ -60,7 +60,7 @@ int sr_due_note_cancellation(struct sr_change *change, int64_t requested, struct
 }
 
 /* Replaces @version, which a cancellation wrote, by the one before the request. SR_NOT_FOUND: it is
- * another write, or that version is no longer stored. */
+ * another write, or that version is compacted. */
 static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct sr_version *version,
                              struct sr_err *err)
 {
@@ -75,6 +75,7 @@ static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct s
         return SR_NOT_FOUND;
     }
     SR_TRY(sr_view_get_any(view, key, requested - 1, &found, err));
+    SR_TRY(sr_view_check_retained(view, key, &found, err));
     *version = found;
     return SR_OK;
 }
@@ -83,7 +84,10 @@ static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct s
 static int note_write(struct page *page, struct sr_bytes key, struct sr_version version,
                       struct sr_err *err)
 {
-    int status = SR_OK;
+    int status = version.tombstone ? sr_view_check_retained(page->view, key, &version, err) : SR_OK;
+    if (status == SR_NOT_FOUND) { /* other members may have removed it already */
+        return SR_OK;
+    }
     for (int i = 0; status == SR_OK && i < CANCELLATIONS_MAX && version.version > 1 &&
                     version.time_ms > page->last_write_ms;
          i++) {

@@ -20,6 +20,8 @@ from harness.command import Command, cli_json
 from harness.encryption.rotation import wait_destroyed
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import erase, records, restore_new_cluster, start_with_subjects, wait_complete
+from harness.faults.clock import DAY_S
+from harness.faults.inject import give_clocks, set_clock
 
 MIB = 1 << 20
 DATA = random.Random(1).randbytes(MIB) + b"compressible" * 100_000
@@ -258,6 +260,17 @@ def test_space_returns(web):
     wait_for(lambda: used() > 16 * MIB, "a flush")
     wait_for(lambda: web.compact() or used() < 3 * MIB, "the space")
     assert web.get("d") == 404
+
+
+def test_uploads_last_while_the_leaders_clock_is_ahead(one_node):
+    give_clocks(one_node)
+    one_node.start()
+    web = Web(one_node.nodes[0])
+    set_clock(web.node, DAY_S)
+    wait_for(lambda: metric(web.node, "clock_jumped") == 1, "the jump")
+    long, short = (web.blob("create", key=b"a", ttl=ttl)["upload"] for ttl in (600, 1))
+    wait_for(lambda: "expired" in web.call("kv/put", "upload", key=b"a", blob={"upload": short, "size": 1})["message"], "the expiry")
+    web.blob("write", key=b"a", upload=long, data=b"x")
 
 
 def test_a_retained_version_keeps_its_chunks(web):

@@ -192,6 +192,7 @@ def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # no
     assert restore_new_cluster(deployment, "--at", duplicated).returncode == 0
     failed = status(deployment.start())
     assert (failed.state, failed.failed_key, failed.duplicate_key) == (m.IndexStatus.FAILED, key(2), key(1))
+    assert failed.records == 0  # as on a member that joins now
     assert ("index_failed", "nhs") in cluster.findings()
 
     assert restore_new_cluster(deployment).returncode == 0

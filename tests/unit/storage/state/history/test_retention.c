@@ -7,6 +7,7 @@
 #include "storage/mvcc/scrub.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental.h"
+#include "storage/state/blob/read.h"
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/sweep.h"
 #include "storage/state/history/versions.h"
@@ -506,6 +507,42 @@ static void a_subject_is_due_after_its_last_put_or_delete(void **state)
     apply_fails(fixture, listed, SR_API_SUBJECT_CHANGED);
 }
 
+static void a_compacted_delete_makes_no_subject_due(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->leader_ms = leader_ms;
+    leader_now_ms = 1000;
+    applied(fixture, policy_init(AT_ONCE));
+    write_versions(fixture, "p/1/a", 1);
+    applied(fixture, del(delete_request("p/1/a", "")));
+    applied(fixture, compact(applied(fixture, put_text("other", "v"))));
+    applied(fixture, policy_apply("ada", AT_ONCE RULE("p/*/", "1s")));
+    assert_int_equal(count_due(fixture, 9000), 0);
+    write_versions(fixture, "p/2/a", 1);
+    fixture_finish_compaction(fixture);
+    assert_int_equal(count_due(fixture, 9000), 1);
+}
+
+static enum sr_api_error blob_error(struct fixture *fixture, const char *key, int64_t revision)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    enum sr_api_error error = SR_API_NONE;
+    OK(sr_view_open(fixture->store, &view, &failure));
+    (void)sr_blob_find(view, sr_bytes_of(key), &revision, &(struct sr_blob){0}, &error, &failure);
+    return error;
+}
+
+static void a_purged_version_has_the_same_error_before_and_after_its_removal(void **state)
+{
+    applied(*state, policy_init(AT_ONCE PEOPLE));
+    write_versions(*state, "p/1/a", 2);
+    assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_NOT_A_BLOB);
+    applied(*state, purge("p/1/a"));
+    assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_BLOB_NOT_FOUND);
+    compact_all(*state);
+    assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_BLOB_NOT_FOUND);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, commands_setup, teardown)
 
 int main(void)
@@ -521,6 +558,8 @@ int main(void)
         TEST(a_purge_keeps_what_is_written_after_its_request),
         TEST(holds_are_validated_and_bounded),
         TEST(a_subject_is_due_after_its_last_put_or_delete),
+        TEST(a_compacted_delete_makes_no_subject_due),
+        TEST(a_purged_version_has_the_same_error_before_and_after_its_removal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
