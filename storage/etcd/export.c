@@ -31,6 +31,7 @@ struct export
     struct sr_store *store;
     struct sr_view *view; /* shows erasures; NULL between chunks, and while the sink may block */
     struct etcd_decoder decoder;
+    int64_t revision;     /* of the last pair */
     struct sr_buf value;  /* of the pair that is being written */
     struct sr_buf leases; /* struct sr_lease of each: the snapshot has them before the keys */
 };
@@ -58,6 +59,7 @@ static int add_version(struct export *export, struct sr_snapshot_version *versio
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
+    export->revision = version->version.mod_revision;
     uint8_t name[ETCD_TOMBSTONE_BYTES];
     size_t size = etcd_pair_pack(version, name, &export->value);
     return sr_bolt_writer_add(export->writer, (struct sr_bytes){name, size},
@@ -155,8 +157,30 @@ static int write_before_keys(struct export *export, struct sr_err *err)
     return end_bucket(export, "cluster", err);
 }
 
+/* etcd has no gaps. */
+static int64_t compact_revision_of(const struct sr_state *state)
+{
+    int64_t restored = sr_timeline_restored_at(&state->timeline);
+    return restored > state->compact_revision ? restored : state->compact_revision;
+}
+
+/* etcd takes its revision from the last pair or compaction. If the last versions were omitted, an
+ * empty pair keeps their revisions from being reused, as with `etcdutl --bump-revision`. */
+static int keep_revision(struct export *export, struct sr_err *err)
+{
+    const struct sr_state *state = &export->header.state;
+    if (state->revision <= export->revision || state->revision <= compact_revision_of(state)) {
+        return SR_OK;
+    }
+    uint8_t name[ETCD_REVISION_BYTES];
+    etcd_revision_pack(name, state->revision, 0);
+    return sr_bolt_writer_add(export->writer, (struct sr_bytes){name, sizeof(name)},
+                              sr_bytes_of(""), err);
+}
+
 static int write_keys(struct export *export, struct sr_err *err)
 {
+    export->revision = 1; /* of an etcd without keys */
     struct sr_snapshot_chunk chunk = {0};
     while (!chunk.last) {
         if (export->stopping != NULL && atomic_load(export->stopping)) {
@@ -169,6 +193,7 @@ static int write_keys(struct export *export, struct sr_err *err)
             SR_TRY(collect_leases(export, chunk.data, err));
         }
     }
+    SR_TRY(keep_revision(export, err));
     return end_bucket(export, "key", err);
 }
 
@@ -176,9 +201,7 @@ static int write_after_keys(struct export *export, struct sr_err *err)
 {
     static const char *const names[] = {"lease", "members", "members_removed"};
     const struct sr_state *state = &export->header.state;
-    /* etcd has no gaps, and takes its revision from the last key or compaction. */
-    int64_t restored = sr_timeline_restored_at(&state->timeline);
-    int64_t compacted = restored > state->compact_revision ? restored : state->compact_revision;
+    int64_t compacted = compact_revision_of(state);
     SR_TRY(add_leases(export, err));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         SR_TRY(end_bucket(export, names[i], err));

@@ -20,6 +20,10 @@
 #define ENABLED  "authEnabled"
 #define REVISION "authRevision"
 
+/* The values of ENABLED. etcd reads the last as disabled, so that it does not lock out a root whose
+ * password it cannot verify. */
+enum { AUTH_DISABLED, AUTH_ENABLED, AUTH_ENABLED_EXCEPT_IN_ETCD };
+
 /* ---- Writing ---- */
 
 static int add_message(struct sr_bolt_writer *writer, const char *name,
@@ -48,7 +52,9 @@ static int write_auth_bucket(struct sr_bolt_writer *writer, const Strongroom__Au
         const Strongroom__User *user = state->users[i];
         root_can_log_in |= strcmp(user->name, "root") == 0 && is_bcrypt(user->hash);
     }
-    uint8_t enabled = state->enabled && root_can_log_in;
+    uint8_t enabled = !state->enabled   ? AUTH_DISABLED
+                      : root_can_log_in ? AUTH_ENABLED
+                                        : AUTH_ENABLED_EXCEPT_IN_ETCD;
     uint8_t revision[8];
     sr_put_u64(revision, state->revision);
     SR_TRY(sr_bolt_writer_add(writer, sr_bytes_of(ENABLED), (struct sr_bytes){&enabled, 1}, err));
@@ -76,9 +82,7 @@ static int write_user(struct sr_bolt_writer *writer, const Strongroom__User *use
     etcd.n_roles = user->n_roles;
     etcd.roles = user->roles;
     etcd.options = &options;
-    if (is_bcrypt(user->hash)) {
-        etcd.password = data_of(user->hash);
-    }
+    etcd.password = data_of(user->hash);
     return add_message(writer, user->name, &etcd.base, err);
 }
 
@@ -115,6 +119,7 @@ struct parser {
     Strongroom__AuthState state;
     struct sr_buf users; /* pointers, in the order of names */
     struct sr_buf roles;
+    bool has_root;
 };
 
 static int read_auth_bucket(void *arg, struct sr_bytes key, struct sr_bytes value,
@@ -122,7 +127,7 @@ static int read_auth_bucket(void *arg, struct sr_bytes key, struct sr_bytes valu
 {
     Strongroom__AuthState *state = &((struct parser *)arg)->state;
     if (sr_bytes_equal(key, sr_bytes_of(ENABLED)) && value.size == 1) {
-        state->enabled = value.data[0] == 1;
+        state->enabled = value.data[0] != AUTH_DISABLED;
     } else if (sr_bytes_equal(key, sr_bytes_of(REVISION)) && value.size == 8) {
         state->revision = sr_get_u64(value.data);
     } else {
@@ -223,6 +228,7 @@ static int read_user(void *arg, struct sr_bytes key, struct sr_bytes value, stru
     strongroom__user__init(user);
     user->name = name;
     user->hash = hash;
+    parser->has_root |= strcmp(name, "root") == 0;
     user->n_roles = etcd->n_roles;
     user->roles = etcd->roles;
     user->password_revision = parser->state.revision;
@@ -235,6 +241,7 @@ static int pack_auth_state(struct parser *parser, struct sr_buf *out, struct sr_
 {
     Strongroom__AuthState *state = &parser->state;
     state->epoch = 1;
+    state->enabled = state->enabled && parser->has_root; /* etcd may have deleted it since */
     state->n_users = parser->users.size / sizeof(*state->users);
     state->users = (Strongroom__User **)(void *)parser->users.data;
     state->n_roles = parser->roles.size / sizeof(*state->roles);

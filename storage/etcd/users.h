@@ -2,11 +2,11 @@
  *
  * Converts users and roles between etcd's database and proto/users.proto. Internal to storage/etcd.
  *
- *    auth       "authEnabled" -> 0 or 1, one byte; "authRevision" -> u64
+ *    auth       "authEnabled" -> one byte; "authRevision" -> u64
  *    authRoles  name -> authpb.Role
  *    authUsers  name -> authpb.User
  *
- * etcd supports only bcrypt. Other hashes are not exported, so those users need a new password.
+ * etcd supports only bcrypt. Users with other hashes need a new password there.
  */
 #ifndef SR_STORAGE_ETCD_USERS_H
 #define SR_STORAGE_ETCD_USERS_H
@@ -15,8 +15,8 @@
 #include "storage/etcd/bolt_writer.h"
 
 /* Writes the three buckets from @state, a packed AuthState (empty: no users). If root has no bcrypt
- * password, authentication is exported as disabled, because it could never be disabled
- * otherwise. */
+ * password, etcd sees authentication as disabled, because it could never be disabled
+ * otherwise. An import still sees it as enabled. */
 int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes state, struct sr_err *err);
 
 /* Appends the three buckets as a packed AuthState, or nothing if etcd never had users or roles.

@@ -126,18 +126,6 @@ def test_imported_values_are_encrypted_by_subject(deployment):  # noqa: F811
     assert b"kept-secret" in after.decrypts(b"person/2/")
 
 
-def test_users_are_exported_without_their_passwords(one_node, tmp_path):
-    """etcd cannot verify Strongroom's password hashes. Roles and permissions are kept, and authentication is
-    disabled."""
-    one_node.start()
-    add_users(one_node.etcdctl)
-    one_node.etcdctl("snapshot", "save", tmp_path / "snapshot")
-    etcdctl("snapshot", "restore", tmp_path / "snapshot", "--data-dir", tmp_path / "etcd")
-    with Etcd(tmp_path / "etcd") as etcd:
-        assert "Roles: carer" in etcd.etcdctl("user", "get", "ann")
-        assert "[a/, a0)" in etcd.etcdctl("role", "get", "carer")
-
-
 def test_an_unencrypted_snapshot_requires_the_export_role(one_node, tmp_path):
     one_node.start()
     add_users(one_node.etcdctl)
@@ -148,6 +136,38 @@ def test_an_unencrypted_snapshot_requires_the_export_role(one_node, tmp_path):
     one_node.etcdctl("--user", "root:of all", "user", "grant-role", "root", "export")
     one_node.etcdctl(*save)
     etcdctl("snapshot", "status", tmp_path / "snapshot")
+
+
+def test_an_export_keeps_its_revision_and_an_import_its_authentication(one_node, tmp_path):
+    """The last revision has only hidden records, and etcd cannot verify root's password."""
+    node, root = one_node.nodes[0], ("--user", "root:of all")
+    node.subjects, node.grace_period_ms = [PATTERN], None
+    node.write_config()
+    one_node.start()
+    one_node.put("a/1", "note")
+    one_node.put("person/1/a", "hidden")
+    one_node.strongroom("erase", "person/1/", "--reason", "request", "--yes")
+    revision = node.status().header.revision
+    add_users(one_node.etcdctl)
+    for words in ("role add export", "user grant-role root export", "auth enable"):
+        one_node.etcdctl(*words.split())
+    one_node.etcdctl(*root, "snapshot", "save", tmp_path / "snapshot")
+
+    node.kill()
+    node.data_dir.rename(node.dir / "old")
+    [made] = cli_json(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    node.start()
+    wait_for(lambda: "note" in one_node.etcdctl("--user", "ann:password", "get", "a/1", check=False).stdout, "ann's read")
+    assert "user name is empty" in one_node.etcdctl("get", "a/1", check=False).stderr
+    assert made["revision"] == revision
+
+    etcdctl("snapshot", "restore", tmp_path / "snapshot", "--data-dir", tmp_path / "etcd")
+    with Etcd(tmp_path / "etcd") as etcd:
+        assert content(etcd.channel) == ([(b"a/1", b"note", 2, 2, 1, 0)], revision)
+        assert "Roles: carer" in etcd.etcdctl("user", "get", "ann")
+        assert "[a/, a0)" in etcd.etcdctl("role", "get", "carer")
+        etcd.etcdctl("compact", str(revision), "--physical")
+        etcd.etcdctl("put", "next", "1")
 
 
 def content(channel, revision=0):
