@@ -18,6 +18,7 @@
 #include "proto/message.h"
 #include "proto/watch.pb-c.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/view.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/history/time_search.h"
@@ -44,6 +45,13 @@ static struct strongroom_bytes bytes_of(ProtobufCBinaryData data)
     return (struct strongroom_bytes){(const char *)data.data, data.len};
 }
 
+/* An erasure request rewrites each record of its subject. */
+static bool is_hiding(const struct lost *lost, const struct sr_watch_event *event)
+{
+    const struct sr_hidden_subject *hidden = sr_view_find_hidden(lost->view, event->key);
+    return hidden != NULL && hidden->revision == event->revision && !event->is_delete;
+}
+
 static void print_event(struct lost *lost, const struct sr_watch_event *event,
                         const struct sr_buf *packed)
 {
@@ -52,17 +60,19 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
     const Mvccpb__KeyValue *record = response->events[0]->kv;
     const Mvccpb__KeyValue *previous = response->events[0]->prev_kv;
     char time[SR_RFC3339_CHARS];
+    bool hides = is_hiding(lost, event);
+    const char *type = event->is_delete ? "delete" : "put";
     json_t *object =
-        json_pack("{ss sI ss}", "type", event->is_delete ? "delete" : "put", "revision",
+        json_pack("{ss sI ss}", "type", hides ? "hide" : type, "revision",
                   (json_int_t)event->revision, "time", sr_rfc3339_text(event->time_ms, time));
     text_to_json(object, "key", bytes_of(record->key));
-    if (!event->is_delete) {
+    if (!event->is_delete && !hides) {
         text_to_json(object, "value", bytes_of(record->value));
     }
     if (record->lease != 0) {
         json_object_set_new(object, "lease", text_json_lease((uint64_t)record->lease));
     }
-    if (previous != NULL) {
+    if (previous != NULL && !hides) {
         text_to_json(object, "previous_value", bytes_of(previous->value));
     }
     output_object_to(lost->out, object);
@@ -73,6 +83,9 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
 /* Prints the data of @event, if it puts a blob. */
 static int print_blob(struct lost *lost, const struct sr_watch_event *event)
 {
+    if (is_hiding(lost, event)) {
+        return SR_OK;
+    }
     const struct strongroom_record record = {.key = bytes_of(sr_binary_from(event->key)),
                                              .mod_revision = event->revision};
     SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
@@ -274,6 +287,7 @@ static int export_directory(struct lost *lost)
         sr_view_open(lost->source.store, &lost->view, &lost->err) != SR_OK) {
         return fail(lost);
     }
+    sr_view_show_hidden(lost->view); /* the successor lacks the erasure request too */
     progress_clear();
     int code = outfile_write(ctx->command, ctx->file, write_all, lost);
     if (code == EXIT_DONE) {

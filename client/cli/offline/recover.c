@@ -23,6 +23,8 @@
 #include "node/datadir/create.h"
 #include "node/datadir/from_backup.h"
 #include "node/datadir/from_recovery_source.h"
+#include "node/datadir/lineage_file.h"
+#include "proto/lineage.h"
 
 struct recover {
     const char *config_path;
@@ -51,16 +53,27 @@ static const char *date_text(uint64_t ms, char out[64])
     return out;
 }
 
-static void print_source(const struct sr_recovery_source *source)
+/* A promotion starts another cluster in the same directory. */
+static int read_current_cluster(const struct sr_recovery_source *source, uint64_t *ret_id,
+                                struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_lineage_file_free) Strongroom__V1__LineageFile *file = NULL;
+    SR_TRY(sr_lineage_file_read(source->dir, &file, err));
+    const Strongroom__Promotion *promotion = sr_lineage_last(file->lineage);
+    *ret_id = promotion != NULL ? promotion->cluster_id : source->cluster_id;
+    return SR_OK;
+}
+
+static void print_source(const struct sr_recovery_source *source, uint64_t cluster_id)
 {
     char date[64];
-    output_result(json_pack("{ss ss so sI sI}", "type", "source", "dir", source->dir, "member",
-                            sr_json_id(source->member_id), "last_index",
-                            (json_int_t)source->log_state.last_index, "last_term",
+    output_result(json_pack("{ss ss so so sI sI}", "type", "source", "dir", source->dir, "cluster",
+                            sr_json_id(cluster_id), "member", sr_json_id(source->member_id),
+                            "last_index", (json_int_t)source->log_state.last_index, "last_term",
                             (json_int_t)source->last_term),
                   "%s\n", source->dir);
     output_result(NULL, "  member        %016" PRIx64 " of cluster %016" PRIx64 "\n",
-                  source->member_id, source->cluster_id);
+                  source->member_id, cluster_id);
     output_result(NULL, "  log           up to entry %" PRIu64 " of term %" PRIu64 "\n",
                   source->log_state.last_index, source->last_term);
     output_result(NULL, "  state         up to entry %" PRIu64 ", revision %" PRId64 "\n",
@@ -91,18 +104,25 @@ static void print_best_source(const struct recover *recover, const struct sr_rec
     }
 }
 
+/* Terms order only the logs of one cluster: a promotion that was undone has the highest. */
 static int open_sources(struct recover *recover)
 {
+    uint64_t clusters[SR_MEMBERS_MAX] = {0};
     for (size_t i = 0; i < recover->source_count; i++) {
         char copy[PATH_MAX + 32];
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->destination.work, i);
         recover->opened = i + 1; /* it must be closed even if opening fails */
         SR_TRY(sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
                                        &recover->sources[i], &recover->err));
-        print_source(&recover->sources[i]);
-        if (recover->sources[i].cluster_id != recover->sources[0].cluster_id) {
-            return sr_err_set(&recover->err, SR_INVALID, "%s: belongs to another cluster",
-                              recover->dirs[i]);
+        SR_TRY(read_current_cluster(&recover->sources[i], &clusters[i], &recover->err));
+        print_source(&recover->sources[i], clusters[i]);
+    }
+    for (size_t i = 1; i < recover->source_count; i++) {
+        if (clusters[i] != clusters[0]) {
+            return sr_err_set(&recover->err, SR_INVALID,
+                              "%s: belongs to another cluster than %s: list only the members of "
+                              "the cluster that clients used last",
+                              recover->dirs[i], recover->dirs[0]);
         }
     }
     return SR_OK;

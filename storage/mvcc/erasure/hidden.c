@@ -27,6 +27,11 @@ const struct sr_hidden_subject *sr_view_find_hidden(const struct sr_view *view, 
     return before != NULL ? before : now;
 }
 
+void sr_view_show_hidden(struct sr_view *view)
+{
+    view->shows_hidden = true;
+}
+
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key)
 {
     return view->shows_hidden ? NULL : sr_view_find_hidden(view, key);

@@ -24,6 +24,8 @@ const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct
 /* The hidden subject of @key, or else the first one after @key, or NULL. Valid as long. */
 const struct sr_hidden_subject *sr_view_next_hidden(const struct sr_view *view,
                                                     struct sr_bytes key);
+/* Makes all further reads through @view include hidden records. Only for offline commands. */
+void sr_view_show_hidden(struct sr_view *view);
 /* Like sr_view_hides, also while the view shows hidden records. */
 const struct sr_hidden_subject *sr_view_find_hidden(const struct sr_view *view,
                                                     struct sr_bytes key);

@@ -13,6 +13,7 @@ import pytest
 
 from harness import messages
 from harness.audit import cluster as audit
+from harness.backup.recover import RecoverySource, move, recover
 from harness.cluster import Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
@@ -26,12 +27,14 @@ def make(tmp_path):
     """Returns a function that starts a cluster with two regions, an audit log, and subjects."""
     clusters = []
 
-    def start(voters, standbys, has_faults=False, **options):
+    def start(voters, standbys, has_faults=False, has_grace_period=False, **options):
         cluster = Cluster(tmp_path, voters, standbys=standbys, **options)
         clusters.append(cluster)
         for node in cluster.nodes:
             node.subjects = [PATTERN]
             node.environment = {"MALLOC_PERTURB_": "165"}  # overwrites freed memory
+            if has_grace_period:
+                node.grace_period_ms = None
             if has_faults:
                 node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
         audit.configure(cluster.nodes)
@@ -259,3 +262,39 @@ def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make
     cluster.strongroom("member", "wait", "s3", nodes=[s1])
     assert roles(cluster)["s3"] == "voter"
     assert records(s1, revision=first) == {b"a": b"0"}  # the skipped revisions do not count as retained ones
+
+
+def test_lost_writes_include_those_of_a_hidden_subject(make):
+    cluster = make(1, 1, has_grace_period=True)
+    [old], [new] = cluster.primary, cluster.secondary
+    put(old, b"person/1/name", b"replicated")
+    replicate(cluster)
+    new.kill()
+    cluster.strongroom("blob", "put", "person/1/scan", "--file", __file__)
+    cluster.strongroom("erase", "person/1/", "--reason", "wrong person", "--yes")
+    old.kill()
+    new.start()
+    wait_leaderless([new])
+    promote(cluster)
+    lines = export_lost(cluster, old)
+    assert [write[:2] for write in writes(lines)] == [
+        ("put", "person/1/scan"), ("blob_data", "person/1/scan"), ("hide", "person/1/name"), ("hide", "person/1/scan")]
+    assert not any("replicated" in line.values() for line in lines)
+
+
+def test_recovery_does_not_choose_between_a_cluster_and_its_successor(make):
+    """The successor has the higher term, even if the promotion was undone long ago."""
+    cluster = make(1, 1)
+    [old], [new] = cluster.primary, cluster.secondary
+    put(old, b"a", b"1")
+    replicate(cluster)
+    old.kill()
+    wait_leaderless([new])
+    result = promote(cluster)
+    new.kill()
+    sources = [RecoverySource(old), RecoverySource(new)]
+    move(new, "recovered")
+    done = recover(cluster, new, sources, "--i-know-they-are-gone")
+    assert done.returncode == 1 and "belongs to another cluster" in done.stderr
+    assert result["cluster"] in done.stdout and result["from_cluster"] in done.stdout
+    assert recover(cluster, new, sources[1:], "--i-know-they-are-gone").returncode == 0
