@@ -154,8 +154,9 @@ static int exit_code(const char *what, const struct sr_err *err)
         code = EXIT_CONFIG; /* a restart would succeed as soon as the other cluster is down */
     } else if (err->status == SR_SUPERSEDED) {
         code = EXIT_REMOVED;
-        hint = "review its last writes with strongroom node export-lost, and make it a standby of "
-               "the new cluster with strongroom node rebuild: see docs/operations/failover.md";
+        hint =
+            "after a promotion, review its last writes with strongroom node export-lost. Add it to "
+            "the new cluster with strongroom node rebuild: see docs/operations/failover.md";
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
         hint = "this node's data is corrupt: rebuild it from its peers with strongroom node "

@@ -14,6 +14,7 @@
 #include "node/net/tls_signature.h"
 #include "node/node_internal.h"
 #include "proto/lineage.h"
+#include "storage/state/auth/users_state.h"
 #include "storage/state/cluster/cluster.h"
 
 #define DETACH_TIMEOUT_MS 10000
@@ -37,6 +38,20 @@ struct verification {
     bool has_failed;
 };
 
+/* Without cluster.administrators, any client administers the cluster until authentication is
+ * enabled. After that, only the user root is certain to. */
+static bool is_administrator(struct sr_node *node, const char *name)
+{
+    const struct sr_config *config = atomic_load(&node->shared_config);
+    if (config->policy.cluster.administrators_count > 0) {
+        return sr_policy_lists_administrator(&config->policy, name);
+    }
+    SR_AUTO_PTR(sr_system_record_unref)
+    struct sr_system_record *users = sr_system_record_published(node->store, SR_SYSTEM_USERS);
+    bool has_auth = users != NULL && users->cached[SR_USERS_ENABLED] != 0;
+    return strcmp(name, SR_ROOT) == 0 || (config->policy_version > 0 && !has_auth);
+}
+
 static int check_signature(void *arg, const Strongroom__Signature *signature,
                            const struct sr_statement *statement, const char *member,
                            struct sr_err *err)
@@ -52,7 +67,12 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
         return SR_OK;
     }
     bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
-    if (member == NULL &&
+    bool is_replacement = statement->kind == SR_STATEMENT_REPLACEMENT;
+    if (is_replacement && !is_administrator(node, signature->name)) {
+        verification->has_failed = true;
+        return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.administrators");
+    }
+    if (member == NULL && !is_replacement &&
         !sr_policy_lists(config->cluster.failover_operators,
                          config->cluster.failover_operators_count, signature->name) &&
         !(is_approval &&
@@ -64,7 +84,8 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
     }
     struct sr_tls_port *port =
         sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT);
-    enum sr_tls_tolerance tolerance = statement->kind != SR_STATEMENT_DECISION ? SR_TLS_STRICT
+    bool expires = statement->kind != SR_STATEMENT_DECISION && !is_replacement;
+    enum sr_tls_tolerance tolerance = expires                  ? SR_TLS_STRICT
                                       : confirmation == BY_ONE ? SR_TLS_ALLOW_REVOKED
                                                                : SR_TLS_ALLOW_EXPIRED;
     struct sr_bytes digest = {statement->digest, sizeof(statement->digest)};
@@ -228,18 +249,20 @@ bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage 
     unsigned suppressed = 0;
     Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
-    verification.reported =
-        sr_statement_of_promotion(SR_STATEMENT_DECISION, sr_lineage_successor(lineage, cluster_id));
-    verification.confirmation = confirm(node, membership, member, &verification.reported);
+    if (sr_lineage_replaced_by(lineage, cluster_id) == 0) {
+        verification.reported = sr_statement_of_promotion(
+            SR_STATEMENT_DECISION, sr_lineage_successor(lineage, cluster_id));
+        verification.confirmation = confirm(node, membership, member, &verification.reported);
+    }
     node->successor = sr_verified_successor(&verifier, file, membership, lineage, cluster_id, &err);
     sr_lineage_file_free(file);
     if (node->successor == NULL && verification.has_failed) {
         node->unverified_successor_ns = sr_clock_monotonic_ns();
     }
     if (node->successor == NULL && sr_log_rate_allows(&node->ignored_successors, &suppressed)) {
-        sr_log(SR_LOG_ERROR, "failover", "ignoring a promotion that cannot be verified",
+        sr_log(SR_LOG_ERROR, "failover", "ignoring a successor that cannot be verified",
                "cluster=%016" PRIx64 " reason=\"%s\" suppressed=%u",
-               sr_lineage_last(lineage)->cluster_id, err.text, suppressed);
+               sr_lineage_superseded_by(lineage, cluster_id), err.text, suppressed);
     }
     return node->successor != NULL;
 }

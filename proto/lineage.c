@@ -12,6 +12,15 @@
 
 /* Keeps sums of terms, indexes, and revisions from overflowing. */
 #define NUMBER_MAX (INT64_C(1) << 60)
+/* At least as many as a membership has previous clusters. */
+#define REPLACED_MAX 32
+
+static bool is_valid_signature(const Strongroom__Signature *signature)
+{
+    return signature == NULL ||
+           (signature->base.n_unknown_fields == 0 &&
+            strongroom__signature__get_packed_size(signature) <= SR_PROMOTION_SIGNATURE_BYTES_MAX);
+}
 
 bool sr_promotion_is_valid(const Strongroom__Promotion *promotion)
 {
@@ -25,10 +34,14 @@ bool sr_promotion_is_valid(const Strongroom__Promotion *promotion)
            promotion->n_voters <= SR_MEMBERS_MAX && promotion->n_others <= SR_MEMBERS_MAX &&
            strlen(promotion->decided_by) <= SR_ACTOR_BYTES_MAX &&
            strlen(promotion->approved_by) <= SR_ACTOR_BYTES_MAX &&
-           (promotion->signature == NULL ||
-            (promotion->signature->base.n_unknown_fields == 0 &&
-             strongroom__signature__get_packed_size(promotion->signature) <=
-                 SR_PROMOTION_SIGNATURE_BYTES_MAX));
+           is_valid_signature(promotion->signature);
+}
+
+bool sr_replacement_is_valid(const Strongroom__Replacement *replacement)
+{
+    return replacement == NULL ||
+           (replacement->base.n_unknown_fields == 0 && replacement->cluster_id != 0 &&
+            replacement->n_replaced <= REPLACED_MAX && is_valid_signature(replacement->signature));
 }
 
 bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
@@ -36,7 +49,8 @@ bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
     if (lineage == NULL) {
         return true;
     }
-    if (lineage->base.n_unknown_fields > 0 || lineage->n_promotions > SR_PROMOTIONS_MAX) {
+    if (lineage->base.n_unknown_fields > 0 || lineage->n_promotions > SR_PROMOTIONS_MAX ||
+        !sr_replacement_is_valid(lineage->replacement)) {
         return false;
     }
     for (size_t i = 0; i < lineage->n_promotions; i++) {
@@ -71,6 +85,33 @@ const Strongroom__Promotion *sr_lineage_successor(const Strongroom__Lineage *lin
         }
     }
     return NULL;
+}
+
+uint64_t sr_lineage_replaced_by(const Strongroom__Lineage *lineage, uint64_t cluster_id)
+{
+    const Strongroom__Replacement *replacement = lineage != NULL ? lineage->replacement : NULL;
+    for (size_t i = 0; replacement != NULL && i < replacement->n_replaced; i++) {
+        if (replacement->replaced[i] == cluster_id) {
+            return replacement->cluster_id;
+        }
+    }
+    return 0;
+}
+
+uint64_t sr_lineage_superseded_by(const Strongroom__Lineage *lineage, uint64_t cluster_id)
+{
+    const Strongroom__Promotion *promotion = sr_lineage_successor(lineage, cluster_id);
+    uint64_t replaced_by = sr_lineage_replaced_by(lineage, cluster_id);
+    return replaced_by == 0 && promotion != NULL ? promotion->cluster_id : replaced_by;
+}
+
+Strongroom__Lineage sr_lineage_with(const Strongroom__Lineage *lineage,
+                                    Strongroom__Replacement *replacement)
+{
+    Strongroom__Lineage result = STRONGROOM__LINEAGE__INIT;
+    result = lineage != NULL ? *lineage : result;
+    result.replacement = replacement;
+    return result;
 }
 
 uint64_t sr_lineage_term(const Strongroom__Lineage *lineage)

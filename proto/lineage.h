@@ -26,6 +26,15 @@ Strongroom__Promotion *sr_lineage_last(const Strongroom__Lineage *lineage);
 /* Returns the promotion that superseded the cluster @cluster_id, or NULL. */
 const Strongroom__Promotion *sr_lineage_successor(const Strongroom__Lineage *lineage,
                                                   uint64_t cluster_id);
+/* Whether @replacement, which may be NULL, is within its limits. Does not verify its signature. */
+bool sr_replacement_is_valid(const Strongroom__Replacement *replacement);
+/* Returns the restored or recovered cluster that replaced the cluster @cluster_id, or 0. */
+uint64_t sr_lineage_replaced_by(const Strongroom__Lineage *lineage, uint64_t cluster_id);
+/* Returns the cluster that superseded @cluster_id by a replacement or a promotion, or 0. */
+uint64_t sr_lineage_superseded_by(const Strongroom__Lineage *lineage, uint64_t cluster_id);
+/* Returns @lineage with @replacement, which may be NULL. The result borrows from both. */
+Strongroom__Lineage sr_lineage_with(const Strongroom__Lineage *lineage,
+                                    Strongroom__Replacement *replacement);
 /* Returns the term of the newest promotion, which orders the lineages of one cluster; 0: none. */
 uint64_t sr_lineage_term(const Strongroom__Lineage *lineage);
 /* Whether @member took part in @promotion. */

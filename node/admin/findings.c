@@ -38,7 +38,7 @@ SR_FINDING_KIND(
     detached, SR_CRITICAL,
     "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
 SR_FINDING_KIND(promotion_unverified, SR_CRITICAL,
-                "see its log; if another region was promoted, stop all nodes of this one");
+                "see its log; if another cluster has taken over, stop all nodes of this one");
 SR_FINDING_KIND(
     member_down, SR_WARNING,
     "start or unseal it, and check its log and its peer port; if its machine is lost, see "
@@ -228,7 +228,7 @@ static void check_quorum(const struct sr_admin_options *node, const struct sr_ad
     uint64_t reported_ns =
         node->unverified_successor_ns != NULL ? *node->unverified_successor_ns : 0;
     add_if(findings, reported_ns != 0 && sr_clock_monotonic_ns() - reported_ns < UNVERIFIED_NS,
-           &promotion_unverified, name, "ignores a promotion that it cannot verify");
+           &promotion_unverified, name, "ignores a successor that it cannot verify");
     if (view->info.is_detached) {
         add_if(findings, true, &detached, name,
                "is detached for a promotion, and receives no writes");

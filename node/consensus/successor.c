@@ -12,7 +12,7 @@
 static bool is_successor(const struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
 {
     return sr_lineage_is_valid(lineage) &&
-           sr_lineage_successor(lineage, consensus->options.cluster_id) != NULL;
+           sr_lineage_superseded_by(lineage, consensus->options.cluster_id) != 0;
 }
 
 static void notify_peers(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
@@ -37,8 +37,8 @@ void sr_consensus_successor_received(void *arg, uint64_t member, const Strongroo
         !consensus->options.on_successor(consensus->options.arg, member, lineage)) {
         return;
     }
-    sr_err_set(&err, SR_SUPERSEDED, "region %s was promoted to cluster %016" PRIx64,
-               sr_lineage_last(lineage)->region, sr_lineage_last(lineage)->cluster_id);
+    sr_err_set(&err, SR_SUPERSEDED, "superseded by cluster %016" PRIx64,
+               sr_lineage_superseded_by(lineage, consensus->options.cluster_id));
     sr_core_fail(consensus->core, &err);
     notify_peers(consensus, lineage);
 }

@@ -67,6 +67,13 @@ static int check_follower(const struct sr_datadir *dir, const struct sr_failover
                           struct sr_err *err)
 {
     const Strongroom__Lineage *successor = dir->lineage->successor;
+    uint64_t replaced_by = sr_lineage_replaced_by(successor, dir->current_cluster_id);
+    if (replaced_by != 0) {
+        return sr_err_set(err, SR_SUPERSEDED,
+                          "cluster %016" PRIx64
+                          " was replaced by the restored or recovered cluster %016" PRIx64,
+                          dir->current_cluster_id, replaced_by);
+    }
     if (sr_lineage_successor(successor, dir->current_cluster_id) == NULL) {
         return SR_OK;
     }

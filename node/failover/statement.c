@@ -56,6 +56,13 @@ struct sr_statement sr_statement_of_approval(const sr_failover_request *request)
     return statement_of(SR_STATEMENT_APPROVAL, request->cluster_id, 0, &covered.base);
 }
 
+struct sr_statement sr_statement_of_replacement(const Strongroom__Replacement *replacement)
+{
+    Strongroom__Replacement covered = *replacement;
+    covered.signature = NULL;
+    return statement_of(SR_STATEMENT_REPLACEMENT, replacement->cluster_id, 0, &covered.base);
+}
+
 bool sr_decision_equals(const Strongroom__Promotion *a, const Strongroom__Promotion *b)
 {
     if (a == NULL || b == NULL) {
@@ -91,13 +98,21 @@ Strongroom__Lineage *sr_verified_successor(const struct sr_verifier *verifier,
                                            const Strongroom__Lineage *lineage, uint64_t cluster_id,
                                            struct sr_err *err)
 {
-    const Strongroom__Promotion *first = sr_lineage_successor(lineage, cluster_id);
-    if (sr_is_dismissed(file->dismissed, file->n_dismissed, first->cluster_id) ||
-        sr_is_dismissed(membership->dismissed, membership->n_dismissed, first->cluster_id)) {
+    uint64_t successor_id = sr_lineage_superseded_by(lineage, cluster_id);
+    if (sr_is_dismissed(file->dismissed, file->n_dismissed, successor_id) ||
+        sr_is_dismissed(membership->dismissed, membership->n_dismissed, successor_id)) {
         (void)sr_err_set(err, SR_REJECTED, "an operator has undone it");
         return NULL;
     }
-    Strongroom__Lineage verified = *lineage;
+    if (sr_lineage_replaced_by(lineage, cluster_id) != 0) {
+        Strongroom__Lineage replaced = sr_lineage_with(NULL, lineage->replacement);
+        int status =
+            sr_statement_verify(verifier, lineage->replacement->signature,
+                                sr_statement_of_replacement(lineage->replacement), NULL, err);
+        return status == SR_OK ? sr_lineage_copy(&replaced) : NULL;
+    }
+    const Strongroom__Promotion *first = sr_lineage_successor(lineage, cluster_id);
+    Strongroom__Lineage verified = sr_lineage_with(lineage, NULL);
     for (size_t i = 0; i < verified.n_promotions; i++) {
         const Strongroom__Promotion *promotion = lineage->promotions[i];
         if (promotion->term >= first->term &&

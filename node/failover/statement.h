@@ -14,10 +14,11 @@ typedef Strongroom__V1__FailoverStatusResponse sr_failover_status;
 typedef Strongroom__V1__FailoverRequest sr_failover_request;
 
 enum sr_statement_kind {
-    SR_STATEMENT_STATUS,   /* by a member */
-    SR_STATEMENT_PROPOSAL, /* by a failover operator */
-    SR_STATEMENT_DECISION, /* likewise, once a majority has accepted it; it never expires */
-    SR_STATEMENT_APPROVAL, /* by another failover operator, or an administrator */
+    SR_STATEMENT_STATUS,      /* by a member */
+    SR_STATEMENT_PROPOSAL,    /* by a failover operator */
+    SR_STATEMENT_DECISION,    /* likewise, once a majority has accepted it; it never expires */
+    SR_STATEMENT_APPROVAL,    /* by another failover operator, or an administrator */
+    SR_STATEMENT_REPLACEMENT, /* by an administrator (decision 0199); it never expires */
 };
 
 struct sr_statement {
@@ -31,6 +32,7 @@ struct sr_statement sr_statement_of_status(const sr_failover_status *status);
 struct sr_statement sr_statement_of_promotion(enum sr_statement_kind kind,
                                               const Strongroom__Promotion *promotion);
 struct sr_statement sr_statement_of_approval(const sr_failover_request *request);
+struct sr_statement sr_statement_of_replacement(const Strongroom__Replacement *replacement);
 /* Whether both are NULL, or their signed fields are equal. */
 bool sr_decision_equals(const Strongroom__Promotion *a, const Strongroom__Promotion *b);
 
@@ -47,7 +49,8 @@ int sr_statement_verify(const struct sr_verifier *verifier, const Strongroom__Si
                         struct sr_statement statement, const char *member, struct sr_err *err);
 /* Returns a copy of @lineage, which is valid and has a successor of @cluster_id, up to the first
  * later promotion that is not a signed decision, or that the node with @file and @membership
- * ignores. The caller frees it. NULL, with @err set: that leaves no successor. */
+ * ignores. If @cluster_id was replaced, the copy has only the replacement. The caller frees it.
+ * NULL, with @err set: that leaves no successor. */
 Strongroom__Lineage *sr_verified_successor(const struct sr_verifier *verifier,
                                            const Strongroom__V1__LineageFile *file,
                                            const Strongroom__Membership *membership,

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "node/peer/frame.h"
 #include "node/peer/peers_internal.h"
+#include "proto/lineage.h"
 
 #define LENGTH_BYTES ((size_t)4)
 /* The buffer is kept after a large frame, but an idle link frees it if it exceeds this size. */
@@ -186,6 +187,8 @@ void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
     char text[REASON_MAX];
     memcpy(text, rejection->text, sizeof(text));
     link_fill_response(peers, &hello, request);
+    Strongroom__Lineage lineage = sr_lineage_with(peers->lineage, peers->replacement);
+    hello.lineage = peers->replacement != NULL ? &lineage : hello.lineage;
     hello.rejection_code = rejection->code;
     hello.rejection = text;
     send_hello(stream, &hello);

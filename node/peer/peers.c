@@ -15,6 +15,7 @@
 #include "node/net/address.h"
 #include "node/peer/peers_internal.h"
 #include "proto/budgets.h"
+#include "proto/message.h"
 
 static int check_member(const struct sr_peers_options *options, size_t index, struct sr_err *err)
 {
@@ -82,6 +83,7 @@ static void peers_free(struct sr_peers *peers)
     pthread_mutex_destroy(peers->metrics_mutex);
     sr_free(peers->metrics_mutex);
     sr_free(peers->removed);
+    sr_message_free(peers->replacement);
     sr_free(peers);
 }
 
@@ -282,4 +284,10 @@ void sr_peers_version(const struct sr_peers *peers, uint64_t member, char ret[SR
     }
     link_copy_printable(ret, SR_VERSION_BYTES, version);
     sr_peers_metrics_done(peers);
+}
+
+void sr_peers_set_replacement(struct sr_peers *peers, const Strongroom__Replacement *replacement)
+{
+    sr_message_free(peers->replacement);
+    peers->replacement = replacement != NULL ? sr_message_copy(&replacement->base) : NULL;
 }

@@ -105,6 +105,8 @@ int sr_peers_open(const struct sr_peers_options *options, struct sr_peers **ret,
  * This node's own entry is optional. May call on_link for links that go down. */
 void sr_peers_set_members(struct sr_peers *peers, const struct sr_peer_member *members,
                           size_t member_count, struct sr_peer_removed removed);
+/* Adds a copy of @replacement, which may be NULL, to the lineage in each response to a hello. */
+void sr_peers_set_replacement(struct sr_peers *peers, const Strongroom__Replacement *replacement);
 /* Closes all links, frees everything, and calls @done from the loop. Queued frames get 500 ms to be
  * sent. May be called from an event. Afterward only on_bulk can still be called; its threads are
  * joined. */

@@ -61,8 +61,9 @@ static int write_version(struct sr_target *target, const struct sr_owner_self *s
             body.backed_up_revision = chain->until_revision;
         }
     }
-    return sr_owner_write(target, body, self->membership->lineage, self->secret, self->catalog,
-                          err);
+    Strongroom__Lineage lineage =
+        sr_lineage_with(self->membership->lineage, self->membership->replacement);
+    return sr_owner_write(target, body, &lineage, self->secret, self->catalog, err);
 }
 
 /* Deletes all but the current version, and stores the next. A listing that overlaps this therefore
@@ -101,12 +102,12 @@ static bool observe(struct sr_owner_watch *watch, const struct sr_owner_self *se
     return has_heartbeat;
 }
 
-/* Whether an operator has undone the promotion of @owner, or the one that it descends from. */
+/* Whether an operator has undone the fencing by @owner, or the one that it descends from. */
 static bool is_dismissed(const struct sr_owner *owner, const struct sr_owner_self *self)
 {
-    const Strongroom__Promotion *promotion = sr_lineage_successor(owner->lineage, self->cluster_id);
+    uint64_t successor_id = sr_lineage_superseded_by(owner->lineage, self->cluster_id);
     return sr_is_dismissed(self->membership->dismissed, self->membership->n_dismissed,
-                           promotion != NULL ? promotion->cluster_id : owner->current.cluster_id);
+                           successor_id != 0 ? successor_id : owner->current.cluster_id);
 }
 
 /* Whether a member has seen a heartbeat of @cluster_id at another target. Its silence here then
@@ -186,9 +187,12 @@ int sr_owner_step(struct sr_target *target, const struct sr_owner_self *self,
 bool sr_owner_fences(const struct sr_owner *owner, const struct sr_owner_self *self)
 {
     const uint8_t *keys[1 + SR_BACKUP_RETIRED_KEYS_MAX];
-    if (sr_lineage_successor(owner->lineage, self->cluster_id) == NULL ||
+    if (sr_lineage_superseded_by(owner->lineage, self->cluster_id) == 0 ||
         is_dismissed(owner, self)) {
         return false;
+    }
+    if (sr_lineage_replaced_by(owner->lineage, self->cluster_id) != 0) {
+        return true; /* a restored cluster has none of this one's signing keys */
     }
     size_t count = sr_backup_successor_keys(self->catalog, self->membership, keys);
     bool descends = false;

@@ -57,7 +57,8 @@ int sr_owner_step(struct sr_target *target, const struct sr_owner_self *self,
                   enum sr_owner_state *ret_state, struct sr_err *err);
 
 /* Whether @owner was promoted from the cluster of @self, and proves it with a key that only current
- * members have. The member must then stop for owner->lineage. Needs no secret and no times. */
+ * members have, or claims to replace it. The member must then verify owner->lineage, and stop.
+ * Needs no secret and no times. */
 bool sr_owner_fences(const struct sr_owner *owner, const struct sr_owner_self *self);
 
 /* For a promotion, which cannot wait: whether @owner's heartbeat has not timed out at @now_ms, and

@@ -43,7 +43,7 @@ int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
     char name[SR_TARGET_NAME_MAX];
     signers.manifest.kind = SR_ARCHIVE_FULL;
     sr_signers_fill(&signers, catalog, secret->public_key);
-    if (sr_lineage_last(lineage) != NULL) {
+    if (lineage != NULL) {
         sr_message_append(&packed, &lineage->base);
     }
     body.lineage = (ProtobufCBinaryData){packed.size, packed.data};
@@ -111,9 +111,8 @@ static bool is_valid(const struct sr_owner *owner)
         }
     }
     return body->epoch == owner->current.epoch && body->cluster_id == owner->current.cluster_id &&
-           body->heartbeat == owner->current.heartbeat &&
-           (last == NULL ||
-            (sr_lineage_is_valid(owner->lineage) && last->cluster_id == body->cluster_id));
+           body->heartbeat == owner->current.heartbeat && sr_lineage_is_valid(owner->lineage) &&
+           (last == NULL || last->cluster_id == body->cluster_id);
 }
 
 static void open_object(struct sr_bytes file, struct sr_owner *owner)

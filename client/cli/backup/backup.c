@@ -18,6 +18,8 @@
 #include "client/cli/rpc/remote.h"
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
+#include "node/failover/statement.h"
+#include "node/net/tls_signature.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/backup/summary.h"
@@ -312,6 +314,58 @@ static int print_adoption(struct command_context *ctx, const struct adoption *ad
                      rejected->cluster_id, rejected->error);
 }
 
+/* Whether the adoption includes the cluster that this one was restored or recovered from, and has
+ * left no target to another owner. @only: the CLUSTER argument, or 0. */
+static bool replaces_previous(const BackupStatus *status, uint64_t only)
+{
+    size_t count = status->n_previous_clusters;
+    for (size_t i = 0; i < status->catalog->n_related; i++) {
+        if (!status->catalog->related[i]->adopted &&
+            is_owner(status, status->catalog->related[i])) {
+            return false;
+        }
+    }
+    return status->header != NULL && count > 0 &&
+           (only == 0 || only == status->previous_clusters[count - 1]);
+}
+
+/* Signs that this cluster replaces its previous ones (decision 0199). Returns an exit code. */
+static int fence_previous(struct command_context *ctx, const BackupStatus *status)
+{
+    struct sr_tls_files files = {.certificate = ctx->remote.settings[SETTING_CERTIFICATE],
+                                 .private_key = ctx->remote.settings[SETTING_KEY],
+                                 .ca = ctx->remote.settings[SETTING_CA],
+                                 .key_may_be_exposed = true};
+    struct sr_tls_bundle *bundle = NULL;
+    if (files.certificate == NULL || files.private_key == NULL || files.ca == NULL) {
+        output_warning("the old nodes are not fenced, which needs --cacert, --cert, and --key");
+        return EXIT_DONE;
+    }
+    if (sr_tls_bundle_load(&files, &bundle, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "run the command again with a valid certificate",
+                              "the old nodes are not fenced: %s", ctx->err.text);
+    }
+    Strongroom__Replacement replacement = STRONGROOM__REPLACEMENT__INIT;
+    Strongroom__V1__BackupAdoptRequest request = STRONGROOM__V1__BACKUP_ADOPT_REQUEST__INIT;
+    uint64_t old_id = status->previous_clusters[status->n_previous_clusters - 1];
+    replacement.cluster_id = status->header->cluster_id;
+    replacement.replaced = status->previous_clusters;
+    replacement.n_replaced = status->n_previous_clusters;
+    struct sr_statement statement = sr_statement_of_replacement(&replacement);
+    replacement.signature = sr_tls_sign(
+        bundle, (struct sr_bytes){statement.digest, sizeof(statement.digest)}, &ctx->remote.arena);
+    sr_tls_bundle_free(bundle);
+    request.replacement = &replacement;
+    (void)command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
+                       &strongroom__v1__backup_adopt_response__descriptor);
+    if (!output_is_json()) {
+        printf("cluster %016" PRIx64 " is replaced: its nodes stop when they learn of that\n",
+               old_id);
+    }
+    return EXIT_DONE;
+}
+
 static int adopt_clusters(struct command_context *ctx)
 {
     struct adoption adoption = {.deadline_ns = wait_deadline_ns(ctx)};
@@ -329,6 +383,9 @@ static int adopt_clusters(struct command_context *ctx)
         if ((only == 0 || id == (uint64_t)only) && !is_selected(&adoption, id)) {
             adoption.clusters[adoption.count++] = id;
         }
+    }
+    if (adoption.count == 0 && replaces_previous(status, (uint64_t)only)) {
+        return fence_previous(ctx, status); /* a cluster without targets */
     }
     if (adoption.count == 0 && status->rehearsal == NULL) { /* a rehearsal rejects the call */
         return output_failure(ctx->command, EXIT_FAILED,
@@ -352,8 +409,13 @@ static int adopt_clusters(struct command_context *ctx)
         adoption.awaits_force = request.force;
     }
     status = await_status(ctx, &adoption, is_handled);
-    return status == NULL ? sr_remote_fail(&ctx->remote, &ctx->err)
-                          : print_adoption(ctx, &adoption, status);
+    if (status == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    int code = print_adoption(ctx, &adoption, status);
+    return code == EXIT_DONE && replaces_previous(status, (uint64_t)only)
+               ? fence_previous(ctx, status)
+               : code;
 }
 
 /* ---- list, status, remove-target ---- */
@@ -414,14 +476,17 @@ const struct command backup_commands[] = {
         "others that have its subject keys or own a target. "
         "Their subject keys are deleted, so that erasures can complete. Their backups and "
         "audit segments then expire like this cluster's own. "
-        "Nothing is deleted until this cluster has a tested backup at the target.",
+        "Nothing is deleted until this cluster has a tested backup at the target. "
+        "After a restore or a recovery, it then fences the old cluster's nodes, even without "
+        "targets.",
         OPTIONS(
             OPTION("--retire", "also delete their backups, after the grace period and their locks"),
             OPTION(
                 "--force",
                 "after the grace period, continue although their backups may have writes and audit "
                 "entries that this cluster lacks. Subjects that only they have become unreadable"),
-            OPTION("--take-over", "take a target although its owner may be running"),
+            OPTION("--take-over", "take a target although its owner may be running, and fence it "
+                                  "if this cluster was restored from it"),
             WAIT_TIMEOUT_OPTION("exit with 1 after this time; the members continue (default: 1h)")),
         REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom node unfence`, which makes a stopped node ignore the promotion that fenced
+ * Implements `strongroom node unfence`, which makes a stopped node ignore the successor that fenced
  * it (decision 0136).
  */
 #include <inttypes.h>
@@ -9,42 +9,28 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
 #include "node/backup/owner_lookup.h"
 #include "node/config/config.h"
 #include "node/datadir/audit_spool.h"
+#include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
-#include "node/datadir/lineage_file.h"
 #include "node/datadir/lock.h"
 #include "proto/lineage.h"
 
 #define LOOKUP_MS 5000
 
-/* Returns the promotion that superseded the node's cluster, or NULL. */
-static const Strongroom__Promotion *fence_of(const Strongroom__V1__LineageFile *file)
+/* Returns the cluster that has fenced the node, or would at its next start; 0: none. */
+static uint64_t find_successor(const struct sr_datadir *dir, const struct sr_owner_lookup *lookup)
 {
-    for (size_t i = 0; file->successor != NULL && i < file->successor->n_promotions; i++) {
-        if (file->successor->promotions[i]->term > sr_lineage_term(file->lineage)) {
-            return file->successor->promotions[i];
-        }
+    const Strongroom__V1__LineageFile *file = dir->lineage;
+    uint64_t id = sr_lineage_superseded_by(file->successor, dir->current_cluster_id);
+    for (unsigned i = 0; id == 0 && i < lookup->count; i++) {
+        id = sr_lineage_superseded_by(lookup->results[i].owner.lineage, dir->current_cluster_id);
+        id = sr_is_dismissed(file->dismissed, file->n_dismissed, id) ? 0 : id;
     }
-    return NULL;
-}
-
-/* Returns the lineage that would fence the node at its next start, or NULL. */
-static Strongroom__Lineage *pending_successor(const struct sr_owner_lookup *lookup,
-                                              Strongroom__V1__LineageFile file)
-{
-    for (unsigned i = 0; i < lookup->count; i++) {
-        file.successor = lookup->results[i].owner.lineage;
-        if (fence_of(&file) != NULL &&
-            !sr_is_dismissed(file.dismissed, file.n_dismissed, fence_of(&file)->cluster_id)) {
-            return file.successor;
-        }
-    }
-    return NULL;
+    return id;
 }
 
 /* SR_REJECTED: a cluster other than @cluster_id has a recent heartbeat at a target. */
@@ -69,15 +55,16 @@ static int check_no_other_runs(const struct sr_owner_lookup *lookup, uint64_t cl
 
 /* The audit event is stored first, so that no crash leaves an unfenced node without one. */
 static int dismiss(const struct sr_config *config, const struct sr_owner_lookup *lookup,
-                   Strongroom__V1__LineageFile file, const char *reason, struct sr_err *err)
+                   const struct sr_datadir *dir, const char *reason, struct sr_err *err)
 {
+    Strongroom__V1__LineageFile file = *dir->lineage;
     char detail[512];
     char now[SR_AUDIT_SPOOL_TIME_BYTES];
     if (file.detached) {
         return sr_err_set(err, SR_REJECTED, "this node took part in the promotion: rebuild it");
     }
-    SR_TRY(check_no_other_runs(lookup, fence_of(&file)->from_cluster_id, err));
-    uint64_t successor_id = fence_of(&file)->cluster_id;
+    SR_TRY(check_no_other_runs(lookup, dir->current_cluster_id, err));
+    uint64_t successor_id = find_successor(dir, lookup);
     uint64_t dismissed[SR_DISMISSED_MAX];
     file.n_dismissed = sr_dismiss(file.dismissed, file.n_dismissed, successor_id, dismissed);
     file.dismissed = dismissed;
@@ -101,19 +88,16 @@ static bool is_valid_reason(const char *reason)
 static int remove_fence(struct command_context *ctx, const char *reason,
                         const struct sr_config *config, bool *was_fenced)
 {
-    SR_AUTO_PTR(sr_lineage_file_free) Strongroom__V1__LineageFile *file = NULL;
-    SR_AUTO(sr_fd_close) int lock_fd = -1;
-    SR_TRY(sr_datadir_lock(config->data_dir, &lock_fd, &ctx->err));
-    SR_TRY(sr_lineage_file_read(config->data_dir, &file, &ctx->err));
-    Strongroom__V1__LineageFile fenced = *file;
+    SR_AUTO(sr_datadir_close) struct sr_datadir dir = {.lock_fd = -1};
+    (void)snprintf(dir.path, sizeof(dir.path), "%s", config->data_dir);
+    SR_TRY(sr_datadir_lock(dir.path, &dir.lock_fd, &ctx->err));
+    SR_TRY(sr_datadir_identity(dir.path, &dir.cluster_id, &dir.member_id, &ctx->err));
+    SR_TRY(sr_datadir_read_lineage(&dir, &ctx->err));
     struct sr_owner_lookup lookup;
     (void)signal(SIGPIPE, SIG_IGN);
     sr_owner_lookup(config->backup, LOOKUP_MS, &lookup);
-    if (fence_of(file) == NULL) {
-        fenced.successor = pending_successor(&lookup, *file);
-    }
-    *was_fenced = fence_of(&fenced) != NULL;
-    int status = *was_fenced ? dismiss(config, &lookup, fenced, reason, &ctx->err) : SR_OK;
+    *was_fenced = find_successor(&dir, &lookup) != 0;
+    int status = *was_fenced ? dismiss(config, &lookup, &dir, reason, &ctx->err) : SR_OK;
     sr_owner_lookup_close(&lookup);
     return status;
 }
@@ -142,9 +126,9 @@ static int unfence(struct command_context *ctx)
 }
 
 const struct command unfence_commands[] = {
-    COMMAND(
-        "node unfence", "", unfence, "let a node serve again after a mistaken promotion",
-        "Makes this machine's stopped node ignore the promotion that fenced it. Stop the promoted "
-        "cluster for good first; its writes are lost. Run it as root or as the node's user.",
-        OPTIONS(OPTION("--reason TEXT", "why, for the audit log")), config_options),
+    COMMAND("node unfence", "", unfence, "let a node serve again after a mistaken fencing",
+            "Makes this machine's stopped node ignore the promotion or adoption that fenced it. "
+            "Stop the new "
+            "cluster for good first; its writes are lost. Run it as root or as the node's user.",
+            OPTIONS(OPTION("--reason TEXT", "why, for the audit log")), config_options),
     {0}};

@@ -573,6 +573,22 @@ static enum sr_api_error apply_dismiss(struct membership_builder *builder, uint6
     return SR_API_NONE;
 }
 
+/* The members that it fences verify the signature, with their own CAs and administrators. */
+static enum sr_api_error apply_replacement(struct membership_builder *builder,
+                                           Strongroom__Replacement *replacement)
+{
+    Strongroom__Membership *next = &builder->membership;
+    size_t count = next->n_previous_clusters;
+    if (next->rehearsal != NULL || !sr_replacement_is_valid(replacement) ||
+        replacement->signature == NULL || count == 0 || replacement->n_replaced != count ||
+        memcmp(replacement->replaced, next->previous_clusters, count * sizeof(uint64_t)) != 0) {
+        return SR_API_MEMBER_INVALID;
+    }
+    next->replacement = replacement;
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
 /* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct membership_builder *builder,
@@ -603,6 +619,8 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return apply_rehearsal_serving(builder, command->rehearsal_serving);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS:
         return apply_dismiss(builder, command->dismiss);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPLACEMENT:
+        return apply_replacement(builder, command->replacement);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
         builder->changed = builder->membership.restarting != 0 || command->restarting != 0;

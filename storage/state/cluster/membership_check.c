@@ -69,7 +69,8 @@ bool sr_membership_is_valid(const Strongroom__Membership *membership)
     if (membership->epoch == 0 || membership->n_members > SR_MEMBERS_MAX ||
         membership->n_removed > SR_REMOVED_MAX || membership->n_alarms > SR_ALARMS_MAX ||
         membership->n_leaving > SR_MEMBERS_MAX || membership->n_dismissed > SR_DISMISSED_MAX ||
-        !sr_lineage_is_valid(membership->lineage)) {
+        !sr_lineage_is_valid(membership->lineage) ||
+        !sr_replacement_is_valid(membership->replacement)) {
         return false;
     }
     for (size_t i = 0; i < membership->n_members; i++) {

@@ -120,6 +120,7 @@ static void build(struct builder *builder, const struct sr_state *state,
     next->epoch = before->epoch + 1;
     next->previous_clusters = before->previous_clusters;
     next->n_previous_clusters = before->n_previous_clusters;
+    next->replacement = before->replacement;
     build_lineage(builder, lineage);
     sr_promotion_complete(&builder->promotion, before, state->revision, state->timeline.commit_ms,
                           builder->others);

@@ -134,7 +134,7 @@ def test_only_an_operators_signature_stops_the_cluster(cluster, tmp_path):
     with speak_as(cluster, "s1", n1, *(frame(SUPERSEDED, {1: one.SerializeToString()}) for one in forged),
                   forward(n1.status().raftTerm, b"garbage")) as stream:
         wait_for(lambda: not n1.is_running() or rejected_count(n1) > before, "it to receive all")
-        assert "ignoring a promotion" in n1.log() and "has a successor" not in n1.log()
+        assert "ignoring a successor" in n1.log() and "has a successor" not in n1.log()
         stream.sendall(frame(SUPERSEDED, {1: signed(cluster.pki, decision, DECISION).SerializeToString()}))
         assert n1.wait_exit() == EXIT_SUPERSEDED
 
@@ -238,7 +238,7 @@ def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster, c
     configure(n1, {"client.tls.crl": cluster.pki.path("ca.crl")} if change == "revoked" else
               {"client.tls.ca": Pki(cluster.dir / "new").path("ca.crt")})
     n1.start()
-    wait_for(lambda: "ignoring a promotion" in n1.log(), "the report of one standby")
+    wait_for(lambda: "ignoring a successor" in n1.log(), "the report of one standby")
     if change == "revoked":
         wait_for(n1.status, "n1 to serve")
         assert cluster.findings([n1])["promotion_unverified", "n1"]["severity"] == "critical"

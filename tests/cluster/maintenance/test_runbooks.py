@@ -178,7 +178,7 @@ def test_lost_quorum(cluster):
     node.write_config()
     cluster.nodes = [node]
     Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old,
-            MASTER_KEY=node.master_key_path).run()
+            MASTER_KEY=node.master_key_path).run(lambda number: number == 3 and cluster.wait_ready())
     cluster.wait_ready()
     assert cluster.get("key/19") == "19"
     cluster.still_serves()

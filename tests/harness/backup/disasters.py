@@ -6,7 +6,7 @@ import shutil
 import time
 
 from harness.cluster import wait_for
-from harness.runbook import Runbook
+from harness.runbook import Runbook, blocks
 
 
 def restore(deployment, first):
@@ -31,8 +31,11 @@ def recover(deployment, first):
     old = first.data_dir.rename(first.dir / "old")
     for path in old.rglob("*"):
         os.utime(path, (time.time() - 120,) * 2)
-    Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
-            MASTER_KEY=first.master_key_path).run()
+    book = Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
+                   MASTER_KEY=first.master_key_path)
+    *recovery, adoption = blocks("lost-quorum")
+    for block in recovery:
+        book.run_block(block)
     for node in deployment.nodes:
         if node is not first:
             shutil.rmtree(node.data_dir)
@@ -42,5 +45,4 @@ def recover(deployment, first):
             node.start()
     deployment.cluster.wait_ready()
     shutil.rmtree(old)
-    if first.backup:
-        deployment.cluster.strongroom("backup", "adopt")
+    book.run_block(adoption)
