@@ -172,12 +172,16 @@ static const char *parse_upload(const struct rpc_call *call, struct sr_http *htt
 {
     const char *match = header(call, "if-match");
     const char *none = header(call, "if-none-match");
+    const char *coding = header(call, "transfer-encoding");
     char size[20];
     char digest[65];
     int end = 0;
     if (header(call, "content-range") != NULL || header(call, "content-encoding") != NULL ||
-        call->call.cancels_request) {
+        (coding != NULL && strcasecmp(coding, "chunked") != 0) || call->call.cancels_request) {
         return "strongroom: a PUT cannot be partial, encoded, or canceled";
+    }
+    if (call->connection->http1 != NULL && coding == NULL && call->content_length == SIZE_MAX) {
+        return "strongroom: a PUT needs Content-Length or chunked encoding";
     }
     if (match == NULL && none == NULL) {
         http->condition = SR_HTTP_ALWAYS;

@@ -108,6 +108,16 @@ def test_http(web):
     assert subprocess.check_output(curl) == DATA
 
 
+def test_a_put_with_unclear_framing_keeps_the_blob(web):
+    web.put("a", b"letter")
+    with web.connect() as connection:
+        connection.putrequest("PUT", "/v3/blobs/a")
+        connection.endheaders()
+        assert b"Content-Length" in connection.getresponse().read()
+    assert web.send("PUT", "blobs/a", b"0\r\n\r\n", {"Transfer-Encoding": "gzip, chunked"})[0] == 400
+    assert web.get("a") == b"letter"
+
+
 def test_http_conditions_and_retries_lose_no_correction(one_node):
     start_with_subjects(one_node)
     web, key = Web(one_node.nodes[0]), "person/1/a"
