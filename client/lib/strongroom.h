@@ -356,7 +356,7 @@ enum strongroom_code strongroom_cache_open(struct strongroom *client,
                                            const struct strongroom_result **ret);
 /* Reads one key from the cache, which lags like a watch. While the watch is disconnected, the call
  * waits unless STALE. To read your own write of a key under the prefix, pass its revision in the
- * options.
+ * options, unless it changed nothing: the call would wait for the next change.
  * - Result: one record, revision.
  * - Errors: NOT_FOUND. After LIMIT, DENIED, UNAUTHENTICATED, or REPLACED, the cache is permanently
  *   closed. */
