@@ -255,8 +255,8 @@ enum sr_grpc_code {
     X(INDEX_DUPLICATE, FAILED_PRECONDITION,                                                        \
       "strongroom: another record has this value in a unique index")                               \
     X(INDEX_VALUE, INVALID_ARGUMENT,                                                               \
-      "strongroom: value: cannot be indexed: the JSON is ambiguous, too deep, or has too many "    \
-      "values")                                                                                    \
+      "strongroom: value: cannot be indexed: the JSON is malformed, ambiguous, too deep, or has "  \
+      "too many values")                                                                           \
     X(INDEX_INVALID, INVALID_ARGUMENT,                                                             \
       "strongroom: invalid name, key pattern, or field of an index")                               \
     X(INDEX_EXISTS, FAILED_PRECONDITION,                                                           \

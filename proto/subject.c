@@ -35,8 +35,7 @@ static size_t segment_end(struct sr_bytes text, size_t at)
 bool sr_key_patterns_overlap(struct sr_bytes one, struct sr_bytes other)
 {
     for (size_t i = 0, k = 0; i < one.size && k < other.size; i++, k++) {
-        if ((one.data[i] == '*' && other.data[k] != '/') ||
-            (other.data[k] == '*' && one.data[i] != '/')) {
+        if (one.data[i] == '*' || other.data[k] == '*') {
             i = segment_end(one, i);
             k = segment_end(other, k);
         } else if (one.data[i] != other.data[k]) {
@@ -55,15 +54,13 @@ size_t sr_subject_size(const char *pattern, struct sr_bytes key)
 {
     size_t at = 0;
     for (; *pattern != 0; pattern++) {
-        size_t before = at;
         if (*pattern == '*') {
             while (at < key.size && key.data[at] != '/') {
                 at++;
             }
         } else if (at < key.size && key.data[at] == (uint8_t)*pattern) {
             at++;
-        }
-        if (at == before) {
+        } else {
             return 0;
         }
     }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Matches subject patterns. A pattern is a sequence of segments, each terminated by a slash. A
- * segment is a literal, or a star that matches any non-empty segment. The matching prefix of a key
- * is its subject, such as "person/4711/". Thread-safe.
+ * segment is a literal, or a star that matches any segment, even an empty one. The matching prefix
+ * of a key is its subject, such as "person/4711/". Thread-safe.
  */
 #ifndef SR_PROTO_SUBJECT_H
 #define SR_PROTO_SUBJECT_H

@@ -53,7 +53,7 @@ bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index)
 bool sr_index_matches(const Strongroom__V1__IndexStatus *index, struct sr_bytes key)
 {
     size_t size = sr_subject_size(index->keys, key);
-    return size > 0 && (size == key.size || key.data[size - 1] == '/');
+    return size > 0 && (size == key.size || index->keys[strlen(index->keys) - 1] == '/');
 }
 
 /* The longest prefix of @key that ends with the slash after a star of @pattern. May be empty. */

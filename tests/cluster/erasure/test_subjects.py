@@ -65,7 +65,7 @@ def test_responses_match_those_of_a_cluster_without_subjects(one_node, tmp_path)
                 expected = outcome(theirs, request)
                 assert outcome(ours, request, metadata=again) == expected, request
                 assert outcome(ours, request, metadata=again) == expected, request
-            assert status(node).subjects == 2 and history(node, 60) == history(other, 60)
+            assert status(node).subjects == 3 and history(node, 60) == history(other, 60)
             assert call(ours, messages.HashKVRequest()).hash == call(theirs, messages.HashKVRequest()).hash
             requests = [messages.PutRequest(key=b"person/1/a", value=bytes(1536 * 1024 - less))
                         for less in range(30, 130, 25)]
@@ -121,6 +121,22 @@ def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_pa
     one_node.apply_policy({"cluster.administrators": ["officer"]})
     assert "administrators" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
     assert records(node) == {b"person/2/a": b"second"}
+
+
+def test_an_empty_id_escapes_neither_an_index_nor_an_erasure(one_node):
+    start_with_subjects(one_node)
+    [node], command = one_node.nodes, Command(one_node)
+    command("index", "create", "n", "--keys", "person/*/visit/*", "--field", "n", "--unique")
+    value = b'{"n":1}'
+    revision = put(node, b"person//visit/1", value)
+    for key in (b"person/1/visit/1", b"person/1/visit/"):
+        assert "unique index" in rejection(node, messages.PutRequest(key=key, value=value))
+    assert "malformed" in rejection(node, messages.PutRequest(key=b"person//visit/2", value=value[:-1]))
+    put(node, b"person/1/visit//note", value)  # one segment more than the pattern
+    assert command("find", "n", "1", "--prefix", "person//", "--keys-only") == b"person//visit/1\n"
+    erase(one_node, "person//")
+    assert records(node, revision=revision) == {} and list(records(node)) == [b"person/1/visit//note"]
+    put(node, b"person/1/visit/1", value)
 
 
 def test_writes_that_race_with_erasures_are_encrypted_again(one_node):
