@@ -29,8 +29,8 @@ static int add_to_survey(void *arg, const struct sr_target_object *object, struc
     }
     survey->newest_ms =
         object->modified_ms > survey->newest_ms ? object->modified_ms : survey->newest_ms;
-    if (parts.type == SR_OBJECT_MANIFEST && parts.revision > survey->newest_revision) {
-        survey->newest_revision = parts.revision;
+    if (parts.type == SR_OBJECT_MANIFEST && parts.revision > survey->newest.revision) {
+        survey->newest = parts;
     }
     if (parts.type != SR_OBJECT_ARCHIVE) {
         return SR_OK;

@@ -18,10 +18,13 @@
 #include "base/log.h"
 #include "node/backup/erasure/subject_keys.h"
 #include "proto/command.h"
+#include "storage/backup/manifest.h"
 #include "storage/backup/owner.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/encryption/signed.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/history/time_search.h"
 
 #define MS_NS              UINT64_C(1000000)
 #define REVIEW_INTERVAL_MS UINT64_C(3600000)
@@ -109,6 +112,27 @@ static const Strongroom__BackupEntry *oldest_backup(const Strongroom__BackupCata
     return catalog->entry[i];
 }
 
+/* Voters that were rolled back reuse revisions, so only the commit time identifies the history of
+ * the manifest of @parts. Any signer is accepted, because the result can only prevent a deletion.
+ */
+static int is_of_another_history(const struct sr_related_task *task,
+                                 const struct sr_object_parts *parts, bool *ret, struct sr_err *err)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
+    size_t size = 0;
+    struct sr_err ignored = {0};
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
+    SR_TRY(sr_target_get_bytes(task->target, name, SR_SIGNED_BYTES_MAX, &data, &size, err));
+    const struct sr_manifest_expect expect = {.name = name, .cluster_id = parts->cluster_id};
+    *ret =
+        sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
+        sr_history_lacks(task->context->store, parts->revision, manifest->body->newest_change_ms);
+    return SR_OK;
+}
+
 /* SR_EXISTS: the backups in @survey may have writes or audit entries that this cluster lacks. */
 static int check_nothing_is_lost(const struct sr_related_task *task,
                                  const Strongroom__BackupCatalog *catalog,
@@ -127,15 +151,19 @@ static int check_nothing_is_lost(const struct sr_related_task *task,
             "this cluster does not descend from it, and may lack writes in its backups");
     }
     /* Every revision after this cluster's oldest backup is its own. */
-    bool is_lost = survey->newest_revision > oldest->revision;
-    int status = is_lost ? SR_OK
-                         : sr_backup_is_revision_lost(task->context->store, survey->newest_revision,
-                                                      &is_lost, err);
+    bool is_lost = survey->newest.revision > oldest->revision;
+    if (!is_lost) {
+        SR_TRY(sr_backup_is_revision_lost(task->context->store, survey->newest.revision, &is_lost,
+                                          err));
+    }
+    if (!is_lost && survey->newest.revision != 0) {
+        SR_TRY(is_of_another_history(task, &survey->newest, &is_lost, err));
+    }
     return is_lost ? sr_err_set(
                          err, SR_EXISTS,
                          "its backups have writes that this cluster lacks, up to revision %" PRId64,
-                         survey->newest_revision)
-                   : status;
+                         survey->newest.revision)
+                   : SR_OK;
 }
 
 /* SR_EXISTS: the request is rejected. */

@@ -13,6 +13,7 @@
 #define SR_NODE_BACKUP_RELATED_RELATED_H
 
 #include "node/backup/context.h"
+#include "storage/backup/manifest.h"
 
 struct sr_related_task {
     const struct sr_backup_context *context;
@@ -45,9 +46,9 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
 /* The backups of one cluster at the target. */
 struct sr_related_survey {
     uint64_t backups;
-    uint64_t newest_ms;      /* by the target's clock */
-    int64_t newest_revision; /* that a manifest has */
-    struct sr_buf full;      /* struct sr_retained, by sequence; the caller closes it */
+    uint64_t newest_ms;            /* by the target's clock */
+    struct sr_object_parts newest; /* the manifest with the highest revision; zero: none */
+    struct sr_buf full;            /* struct sr_retained, by sequence; the caller closes it */
 };
 
 /* Replaces the contents of @survey. Fails with the target's error. */

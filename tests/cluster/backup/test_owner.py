@@ -155,3 +155,23 @@ def test_a_runbook_twice_on_the_same_machines(deployment, runbook):
         wait_complete(first, number)
         assert not Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/%d/" % number)
     assert [cluster.get(f"kept/{number}") for number in (1, 2)] == ["1", "1"]
+
+
+def test_an_adoption_keeps_the_keys_of_another_history_with_the_same_revisions(deployment):
+    cluster, [node] = deployment.cluster, deployment.nodes
+    cluster.start()
+    put(node, b"person/1/notes", b"in both")
+    deployment.wait_backed_up()
+    assert node.stop() == 0
+    copy = shutil.copytree(node.data_dir, node.dir / "copy")
+    cluster.start()
+    put(node, b"person/2/notes", b"only in the backups")
+    deployment.wait_backed_up()
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    copy.rename(node.data_dir)
+    cluster.start()
+    put(node, b"person/3/notes", b"reuses the revision")
+    with pytest.raises(AssertionError, match="writes that this cluster lacks"):
+        recover(deployment, node)
+    assert Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/2/")
