@@ -36,6 +36,8 @@
 #define RESTORE_EXCLUDED_MAX 64
 /* The default number of concurrent downloads. Most objects are small, so latency dominates. */
 #define PARALLEL 8
+/* A target that was unused for longer may have been replaced by another. */
+#define UNUSED_MS_MAX UINT64_C(3600000)
 
 struct restore {
     struct source source;
@@ -371,6 +373,27 @@ static void warn_of_live_owner(const struct restore *restore)
     }
 }
 
+/* cluster.initial_policy does not follow later changes of the targets, and a former target looks
+ * like that of a cluster that was lost at the time. Only the operator can tell them apart. */
+static int check_target_is_current(struct restore *restore)
+{
+    const Strongroom__OwnerObject *owner = restore->source.owner.body;
+    uint64_t used_ms = restore->plan->newest->body->finished_ms;
+    if (owner != NULL && owner->time_ms > used_ms) {
+        used_ms = owner->time_ms;
+    }
+    if (restore->source.flags.url != NULL || restore->plan_options.revision_min != 0 ||
+        used_ms + UNUSED_MS_MAX > sr_clock_wall_ms()) {
+        return SR_OK;
+    }
+    char when[SR_RFC3339_CHARS];
+    return sr_err_set(&restore->err, SR_REJECTED,
+                      "the target in cluster.initial_policy was last used at %s. If the cluster "
+                      "ran after that, pass its later target as --from; otherwise confirm the "
+                      "plan's revision with --known",
+                      sr_rfc3339_text(used_ms, when));
+}
+
 static int replan(struct restore *restore)
 {
     restore->needs_replan = false;
@@ -394,6 +417,7 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     if (restore->dry_run) {
         return SR_OK;
     }
+    SR_TRY(check_target_is_current(restore));
     SR_TRY(lock_work_dir(restore));
     status = execute_plan(restore);
     while (restore->needs_replan) {
