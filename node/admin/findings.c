@@ -34,6 +34,8 @@ SR_FINDING_KIND(no_quorum, SR_CRITICAL,
                 "start the voters that are down, or wait until they have caught up");
 SR_FINDING_KIND(rollback_check, SR_WARNING,
                 "start the other voters; see docs/operations/rollback.md");
+SR_FINDING_KIND(past_rollback, SR_NOTICE,
+                "see docs/operations/rollback.md before you start, rebuild, or replace a member");
 SR_FINDING_KIND(
     detached, SR_CRITICAL,
     "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
@@ -312,6 +314,19 @@ static void check_keys(const struct sr_admin_options *node, struct sr_findings *
     sr_free(list);
 }
 
+/* Reports the most serious result of the rollback check, until the node restarts. */
+static void check_rollback(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    const struct sr_consensus_metrics *metrics = sr_consensus_metrics(node->consensus);
+    const char *name = node->node_name;
+    add_if(findings, sr_counter_read(&metrics->rollback_conflicts) > 0, &past_rollback, name,
+           "has seen a voter with entries that the cluster discards");
+    add_if(findings, sr_counter_read(&metrics->rollbacks_detected) > 0, &past_rollback, name,
+           "started with a data directory that was rolled back");
+    add_if(findings, sr_counter_read(&metrics->rollback_timeouts) > 0, &past_rollback, name,
+           "started after its rollback check timed out");
+}
+
 static void check_node(const struct sr_admin_options *node, struct sr_findings *findings)
 {
     const char *name = node->node_name;
@@ -351,6 +366,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
     check_pending(node, findings);
     check_indexes(node, findings);
     check_node(node, findings);
+    check_rollback(node, findings);
     if (view.info.leader != 0 && !view.info.is_detached) {
         sr_backup_findings(node, findings);
     }

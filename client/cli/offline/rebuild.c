@@ -288,7 +288,8 @@ static int rebuild_node(struct rebuild *rebuild)
     }
     if (members == NULL) {
         if (rebuild->remote->endpoints_guessed) {
-            rebuild->remote->hint = "specify a running member with --endpoints";
+            rebuild->remote->hint = "specify a running member with --endpoints, and an "
+                                    "administrator with --cert and --key";
         }
         return SR_REJECTED;
     }

@@ -374,7 +374,7 @@ static void warn_of_live_owner(const struct restore *restore)
 }
 
 /* cluster.initial_policy does not follow later changes of the targets, and a former target looks
- * like that of a cluster that was lost at the time. Only the operator can tell them apart. */
+ * like that of a cluster that was lost at the time. Only the operator knows which it is. */
 static int check_target_is_current(struct restore *restore)
 {
     const Strongroom__OwnerObject *owner = restore->source.owner.body;

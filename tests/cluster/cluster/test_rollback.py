@@ -43,6 +43,7 @@ def test_a_rolled_back_member_is_detected_and_catches_up(cluster):
     wait_for(lambda: "recovered from the data directory rollback" in node.log(), "the node to catch up")
     cluster.wait_ready()
     assert metric(node, "rollbacks_detected_total") == 1
+    assert "rolled back" in cluster.findings([node])["past_rollback", node.name]["text"]
     # The node must catch up without any further write.
     cluster.wait_caught_up()
     check(cluster, [node])
@@ -111,6 +112,7 @@ def test_a_timeout_is_reported_and_so_is_the_return_of_the_only_holder(cluster):
     cluster.wait_ready()
     cluster.put("after", "1", nodes=[node])
     assert TIMED_OUT in node.log() and metric(node, "rollback_check_timeouts_total") >= 1
+    assert ("past_rollback", node.name) in cluster.findings([node])
     holder.start()
     wait_for(lambda: metric(node, "rollback_check_conflicts_total") == 1, "the conflict to be counted")
     holder.kill()  # it exits with code 6 if it had flushed the writes
