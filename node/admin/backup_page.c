@@ -73,6 +73,17 @@ SR_FINDING_KIND(restore_test_overdue, SR_NOTICE,
 SR_FINDING_KIND(audit_entries_missing, SR_WARNING,
                 "see StrongroomBackupMissing in docs/operations/alerts.md");
 
+/* A rejected claim leaves no failure in the catalog. */
+static bool is_catalog_full(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    size_t others = 0;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        others += catalog->chain[i]->kind == SR_ARCHIVE_FULL &&
+                  strcmp(catalog->chain[i]->target, target) != 0;
+    }
+    return others == SR_BACKUP_TARGETS_MAX || catalog->n_entry == SR_BACKUP_ENTRIES_MAX;
+}
+
 static void check_uploads(const struct view *backup, const struct sr_backup_target *target,
                           struct sr_findings *findings)
 {
@@ -88,6 +99,11 @@ static void check_uploads(const struct view *backup, const struct sr_backup_targ
     } else if (target->owner.failure[0] != 0) {
         sr_findings_add(findings, &backup_failing, name, "target %s is unavailable: %s", name,
                         target->owner.failure);
+    } else if (is_catalog_full(backup->catalog, name)) {
+        sr_findings_add(findings, &backup_failing, name,
+                        "the catalog has no space for backups to %s: run `strongroom backup "
+                        "remove-target` for the former targets in `backup list`",
+                        name);
     } else if (full == NULL || full->finished_ms == 0) {
         sr_findings_add(findings, &backup_pending, name, "target %s has no full backup yet", name);
     } else if (full->finished_ms < backup->view.overdue_ms &&

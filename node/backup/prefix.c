@@ -30,7 +30,7 @@ int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *p
     *ret = NULL;
     if (status == SR_OK &&
         sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
-        sr_backup_is_own_signer(catalog, manifest->public_key)) {
+        (catalog == NULL || sr_backup_is_own_signer(catalog, manifest->public_key))) {
         *ret = SR_TAKE(manifest);
     }
     /* An object that cannot be read counts as foreign. */

@@ -26,7 +26,8 @@ enum sr_signer {
 };
 
 /* Determines the signer of the manifest of @parts. If this cluster signed it for a target other
- * than @target_name (NULL: any), it counts as foreign. Any error comes from the target. */
+ * than @target_name (NULL: any), it counts as foreign. If @catalog is NULL, every key counts as
+ * this cluster's. Any error comes from the target. */
 int sr_prefix_find_signer(struct sr_target *target, const struct sr_object_parts *parts,
                           const Strongroom__BackupCatalog *catalog, const char *target_name,
                           enum sr_signer *ret, struct sr_err *err);

@@ -68,17 +68,20 @@ static bool remove_object(struct prune *prune, const char *name)
 }
 
 /* Whether this cluster may delete the backup. It may not if another key signed it, if it was made
- * under another name of the target, or if it is unreadable. */
+ * under another name of the target, or if it is unreadable. Once the catalog forgets retired keys,
+ * the cluster ID, the target name, and a sequence within this cluster's chain must suffice. */
 static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
 {
     const struct sr_backup_job *job = prune->job;
     enum sr_signer signer = SR_SIGNER_FOREIGN;
     struct sr_err ignored = {0};
-    int status = sr_prefix_find_signer(job->target, parts, prune->catalog, job->config->name,
-                                       &signer, &ignored);
-    return status == SR_OK && (signer == SR_SIGNER_SELF ||
-                               (signer == SR_SIGNER_NONE &&
-                                sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
+    bool has_all_keys = prune->catalog->n_retired_keys < SR_BACKUP_RETIRED_KEYS_MAX;
+    int status = sr_prefix_find_signer(job->target, parts, has_all_keys ? prune->catalog : NULL,
+                                       job->config->name, &signer, &ignored);
+    return status == SR_OK &&
+           (signer == SR_SIGNER_SELF ||
+            (signer == SR_SIGNER_NONE &&
+             (!has_all_keys || sr_prefix_is_own_archive(job->target, parts, prune->catalog))));
 }
 
 /* Deletes one backup with its restore test result and manifest. The archive is kept if its manifest
@@ -221,12 +224,7 @@ static uint64_t chain_start(const struct prune *prune, enum sr_archive_kind kind
 {
     const Strongroom__BackupChain *chain =
         sr_backup_chain(prune->catalog, prune->job->config->name, kind);
-    uint64_t removed = prune->catalog->removed_sequence;
-    if (chain == NULL) {
-        return UINT64_MAX;
-    }
-    bool is_after = kind == SR_ARCHIVE_FULL || chain->oldest_sequence > removed;
-    return is_after && removed > chain->first_sequence ? removed : chain->first_sequence;
+    return chain == NULL ? UINT64_MAX : chain->first_sequence;
 }
 
 /* Selects orphans: full backups within this cluster's chain that are not in the catalog and will

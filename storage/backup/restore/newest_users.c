@@ -108,7 +108,11 @@ int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subjec
     SR_AUTO(sr_buf_wipe) struct sr_buf merged = {0};
     SR_TRY(sr_plan_create_parallel(
         targets, &(struct sr_restore_options){.cluster_id = source->owner_id}, &successor, err));
-    if (!sr_signers_include(successor->newest, plan->newest->public_key)) {
+    bool is_promoted = false;
+    for (size_t i = 0; !is_promoted && i < successor->full_count; i++) {
+        is_promoted = sr_signers_include(successor->full[i], plan->newest->public_key);
+    }
+    if (!is_promoted) {
         return sr_err_set(err, SR_REJECTED,
                           "its backups do not show a promotion from the restored cluster");
     }

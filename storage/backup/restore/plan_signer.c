@@ -121,18 +121,21 @@ static int reject_two_signers(const struct sr_manifest *candidate,
                       candidate->body->object, by, other);
 }
 
-/* Checks that all other signers precede @signer in its rotation chain. */
-static int check_key_chain(const struct sr_manifest *signer, struct sr_manifest *const *list,
-                           size_t count, struct sr_err *err)
+/* Checks that all other signers precede @signer in its rotation chain. A manifest lists only
+ * the latest keys, so the chain may continue in older manifests. */
+static int check_key_chain(struct sr_planner *planner, const struct sr_manifest *signer,
+                           struct sr_manifest *const *list, size_t count, struct sr_err *err)
 {
     const struct sr_manifest *good = signer;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = count; i-- > 0;) {
         if (!is_same(list[i]->public_key, good->public_key) &&
             !is_same(list[i]->public_key, signer->public_key) &&
+            !sr_signers_include(good, list[i]->public_key) &&
             !sr_signers_include(signer, list[i]->public_key)) {
             return reject_two_signers(list[i], signer->public_key, err);
         }
         good = list[i];
+        add_key(planner, good->public_key, SR_PLAN_SIGNER_RETIRED);
     }
     return SR_OK;
 }
@@ -150,7 +153,7 @@ int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const 
     }
     add_key_chain(planner, signer, SR_PLAN_SIGNER_RETIRED);
     sr_fingerprint(signer->public_key, planner->plan->fingerprint);
-    return is_signer_pinned(options) ? SR_OK : check_key_chain(signer, list, count, err);
+    return is_signer_pinned(options) ? SR_OK : check_key_chain(planner, signer, list, count, err);
 }
 
 /* Accepts a key that has signed incremental backups but no stored full one, if the last key of the

@@ -384,6 +384,7 @@ static void add_chain(struct catalog_builder *builder, char *target, uint32_t ki
     builder->chain.target = target;
     builder->chain.kind = kind;
     builder->chain.claimed_sequence = builder->catalog.removed_sequence;
+    builder->chain.first_sequence = builder->catalog.removed_sequence;
     builder->chains[at] = &builder->chain;
     builder->catalog.n_chain++;
 }
@@ -492,7 +493,9 @@ static enum sr_api_error apply_prefix(struct catalog_builder *builder,
         return SR_API_BACKUP_INVALID;
     }
     builder->chain.prefix_id = prefix->prefix_id;
-    builder->chain.first_sequence = prefix->after_sequence;
+    if (prefix->after_sequence > builder->chain.first_sequence) {
+        builder->chain.first_sequence = prefix->after_sequence;
+    }
     if (prefix->after_sequence >= builder->claim.sequence) {
         builder->chain.claimed_sequence = prefix->after_sequence + 1;
         builder->claim.sequence = builder->chain.claimed_sequence;

@@ -147,7 +147,11 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
     record_wipes(promoted.cluster)
     erase(promoted.cluster, "person/2/", "--wait", "0")
     wait_complete(standby, 1)
+    for _ in range(32):  # as many retired keys as an incremental backup lists
+        promoted.cluster.strongroom("key", "rotate", "backup")
+    promoted.cluster.strongroom("backup", "create")
     promoted.cluster.strongroom("hold", "place", "person/1/", "--reason", "case 17")
+    put(standby, b"later", b"")
     promoted.wait_backed_up()
     standby.kill()
     old = primary.stored_cluster_id()

@@ -8,6 +8,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "proto/command.h"
+
 /* Files are stamped with the test's time. This value marks a file as stamped. */
 #define STAMPED_NS 1
 
@@ -338,6 +340,40 @@ static void test_abandoned_uploads_are_removed(void **state)
     world_close(world);
 }
 
+static void test_a_backup_by_a_forgotten_key_expires(void **state)
+{
+    struct world *world = open_alone(1);
+    (void)state;
+    for (unsigned i = 0; i <= SR_BACKUP_RETIRED_KEYS_MAX; i++) {
+        world_rotate_secret(world);
+    }
+    live(world, 1);
+    expect_full(world, (uint64_t[]){3}, 1);
+    world_close(world);
+}
+
+static void test_the_removal_of_another_target_leaves_no_orphans(void **state)
+{
+    static char near[] = "near";
+    struct world *world = open_alone(1);
+    Strongroom__BackupClaimChange claim = STRONGROOM__BACKUP_CLAIM_CHANGE__INIT;
+    Strongroom__BackupRemoveTarget removal = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
+    Strongroom__BackupChange changes[] = {SR_BACKUP_CHANGE(CLAIM, claim, &claim),
+                                          SR_BACKUP_CHANGE(REMOVE_TARGET, remove_target, &removal)};
+    (void)state;
+    claim.target = removal.target = near;
+    claim.kind = SR_ARCHIVE_INCREMENTAL;
+    claim.member_id = 1;
+    assert_int_equal(world_apply(world, &changes[0]), SR_API_NONE);
+    assert_int_equal(world_apply(world, &changes[1]), SR_API_NONE);
+    world->members[0].kill_at = KILL_AFTER_PRUNE;
+    live(world, 1);
+    world_restart(world, 1);
+    live(world, 1);
+    expect_full(world, (uint64_t[]){3}, 1);
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +386,8 @@ int main(void)
         cmocka_unit_test(test_incremental_backups_of_another_name_are_not_ours),
         cmocka_unit_test(test_a_clock_that_is_ahead_expires_nothing),
         cmocka_unit_test(test_abandoned_uploads_are_removed),
+        cmocka_unit_test(test_a_backup_by_a_forgotten_key_expires),
+        cmocka_unit_test(test_the_removal_of_another_target_leaves_no_orphans),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

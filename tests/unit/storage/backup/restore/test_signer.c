@@ -387,6 +387,21 @@ static void test_backups_from_before_the_rotation_are_verified(void **state)
     world_close(world);
 }
 
+static void test_the_rotation_chain_continues_in_older_manifests(void **state)
+{
+    struct world *world = rotated_world();
+    (void)state;
+    for (unsigned i = 0; i < SR_BACKUP_RETIRED_KEYS_MAX; i++) {
+        world_rotate_secret(world);
+    }
+    run_incremental_backup(world, 5);
+    struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){.sequence = 1});
+    assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
+    assert_int_equal(plan->foreign, 0);
+    sr_plan_free(plan);
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -402,6 +417,7 @@ int main(void)
         cmocka_unit_test(test_a_forged_duplicate_incremental_is_ignored),
         cmocka_unit_test(test_a_forged_successor_key_requires_a_fingerprint),
         cmocka_unit_test(test_backups_from_before_the_rotation_are_verified),
+        cmocka_unit_test(test_the_rotation_chain_continues_in_older_manifests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
