@@ -91,8 +91,9 @@ int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
                           const struct sr_archive_keyring *keys, struct sr_newest_users *out,
                           struct sr_err *err)
 {
-    if (plan->newest->body->index <= sr_plan_last(plan)->body->index &&
-        !sr_plan_stops_within(plan)) {
+    const Strongroom__Manifest *last = sr_plan_last(plan)->body;
+    if (plan->newest->body->index <= last->index && !sr_plan_stops_within(plan) &&
+        (plan->until_ms == 0 || last->started_ms <= plan->until_ms)) {
         return SR_OK;
     }
     return fetch(plan->newest, target, keys, out, err);

@@ -214,11 +214,16 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
 
 /* ---- Chunks ---- */
 
+static bool started_in_time(const struct sr_staged *staged, const struct sr_incremental_info *info)
+{
+    return staged->options.until_index == 0 || info->index <= staged->options.until_index;
+}
+
 /* Whether an archive has no new revision, but a later state within the bound, as of the users. */
 static bool adds_only_state(const struct sr_staged *staged, const struct sr_incremental_info *info)
 {
     return info->until == staged->state.revision && info->index > staged->state.applied_index &&
-           (staged->options.until_index == 0 || info->index <= staged->options.until_index);
+           started_in_time(staged, info);
 }
 
 int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
@@ -271,8 +276,10 @@ static void apply_end_state(struct sr_staged *staged)
     const struct sr_incremental_info *incremental = &staged->incremental;
     struct sr_state *state = &staged->state;
 
-    sr_buf_wipe(&staged->users);
-    sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
+    if (started_in_time(staged, incremental)) { /* or else it may have later grants */
+        sr_buf_wipe(&staged->users);
+        sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
+    }
     sr_buf_clear(&staged->policy);
     sr_buf_append(&staged->policy, staged->next_policy.data, staged->next_policy.size);
     state->applied_index = incremental->index;

@@ -24,7 +24,7 @@ from harness.command import findings
 from harness.consistency import everything, wait_equal
 from harness.erasure import cluster as erasing
 from harness.erasure.cluster import restore_new_cluster
-from harness.settings import configure
+from harness.settings import configure, reload
 
 
 @pytest.fixture
@@ -441,3 +441,38 @@ def test_users_that_change_between_writes_are_restored(tmp_path, is_audited):
         change_user("delete", "ann")
         assert restored_users() == ["bob"]
         assert restored_users("--at", point, "--old-users") == ["ann"]
+
+
+@pytest.mark.parametrize("kind", ["incremental", "full", "only full"])
+def test_a_backup_with_the_records_of_a_time_adds_no_later_users(tmp_path, kind):
+    deployment = BackedUpCluster(tmp_path, size=1)
+    cluster, node = deployment.cluster, deployment.nodes[0]
+
+    def run(*lines):
+        return [cluster.strongroom(*line.split(), client="root").stdout for line in lines]
+
+    with contextlib.closing(cluster):
+        cluster.pki.client("root")
+        configure(node, {"backup.incremental_interval": "500ms" if kind == "full" else "1h"})
+        cluster.start()
+        run("user add root --no-password", "user grant-role root root", "user add app --no-password", "user grant-role app root",
+            "user add gone --no-password", "auth enable", "put a 0", "backup create", "put a 1")
+        if kind == "full":
+            deployment.wait_backed_up()
+        point = time_between_writes()
+        run("user add late --no-password", "user delete gone")
+        if kind == "incremental":
+            reload(node, {"backup.incremental_interval": "500ms"})
+            deployment.wait_backed_up()
+        else:
+            run("backup create")
+        node.kill()
+        if kind == "only full":
+            for path in deployment.target.glob("*/incremental"):
+                shutil.rmtree(path)
+        restored = restore_new_cluster(deployment, "--at", point)
+        assert restored.returncode == 0, restored.stderr
+        deployment.start()
+        assert cluster.etcdctl("get", "a").stdout.split() == ["a", "1"]
+        assert ("those of a later backup" in restored.stdout + restored.stderr) == (kind == "only full")
+        assert cluster.etcdctl("user", "list").stdout.split() == ["app", *["late"] * (kind == "only full"), "root"]
