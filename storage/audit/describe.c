@@ -204,6 +204,11 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
     if (sr_audit_keys_of(&description->keys, request)) {
         return;
     }
+    if (request->descriptor == &strongroom__v1__purge_request__descriptor) {
+        const Strongroom__V1__PurgeRequest *purge = (const void *)request;
+        sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(purge->key),
+                          (struct sr_bytes){0});
+    }
     add_range(&description->keys, request);
     for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &request->descriptor->fields[i];

@@ -294,10 +294,9 @@ json_t *audit_entry_json(const struct sr_audit_entry *entry)
 }
 
 /* What a client has stated is quoted, so that it cannot pass for further fields. */
-static void print_field(unsigned field, struct strongroom_bytes text)
+static void print_text(struct strongroom_bytes text, bool is_quoted)
 {
-    printf(field == SR_AUDIT_DETAIL ? " %s: " : " %s=", field_names[field]);
-    if (field < SR_AUDIT_ON_BEHALF_OF) {
+    if (!is_quoted) {
         text_print(text, false);
         return;
     }
@@ -310,6 +309,12 @@ static void print_field(unsigned field, struct strongroom_bytes text)
         }
     }
     putchar('"');
+}
+
+static void print_key(struct sr_bytes key)
+{
+    struct strongroom_bytes text = to_client_bytes(key);
+    print_text(text, memchr(text.data, ' ', text.size) != NULL || text.data[0] == '"');
 }
 
 void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
@@ -332,14 +337,15 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
            entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_KEYS; i++) {
         if (entry->fields[i].size > 0) {
-            print_field(i, field_text(entry, i, hex));
+            printf(i == SR_AUDIT_DETAIL ? " %s: " : " %s=", field_names[i]);
+            print_text(field_text(entry, i, hex), i >= SR_AUDIT_ON_BEHALF_OF);
         }
     }
     while (sr_audit_keys_next(&reader, &key)) {
         printf(" %s ", use_name(key.use));
-        text_print(to_client_bytes(key.begin), false);
+        print_key(key.begin);
         fputs(key.end.size > 0 ? " .. " : "", stdout);
-        text_print(to_client_bytes(key.end), false);
+        print_key(key.end);
     }
     putchar('\n');
 }

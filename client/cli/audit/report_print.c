@@ -67,7 +67,18 @@ static void format_value(json_t *value, struct sr_buf *out)
         sr_buf_append(out, " ", out->size > before ? 1 : 0);
         sr_buf_append(out, name, strlen(name));
         sr_buf_append_u8(out, '=');
-        format_value(field, out);
+        const char *string = json_string_value(field);
+        size_t size = json_string_length(field);
+        if (size == 0 || (memchr(string, ' ', size) == NULL && string[0] != '"')) {
+            format_value(field, out);
+            continue;
+        }
+        sr_buf_append_u8(out, '"'); /* so that a client's key cannot pass for several */
+        for (size_t i = 0; i < size; i++) {
+            sr_buf_append(out, "\"", string[i] == '"');
+            sr_buf_append(out, &string[i], 1);
+        }
+        sr_buf_append_u8(out, '"');
     }
 }
 

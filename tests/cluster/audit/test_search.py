@@ -49,6 +49,23 @@ def test_filters_that_cannot_match_are_rejected(audited):
     expect(audited, 2, "7d", "--since", "7")
 
 
+def test_a_key_cannot_pass_for_several(audited):
+    key = 'mine/" delete other'
+    audited.put(key, "x")
+    assert audited.strongroom("audit", "search", "--key", key, "--writes").stdout.endswith(' put "mine/"" delete other"\n')
+    assert 'key="mine/"" delete other"' in audited.strongroom("audit", "report", "--record", key, check=False).stdout
+
+
+def test_a_denied_purge_names_its_record(one_node):
+    one_node.pki.client("other")
+    one_node.nodes[0].administrators = ["app"]
+    configure(one_node.nodes)
+    one_node.start()
+    for client in ("other", "app"):  # no administrator, and no such record
+        assert one_node.strongroom("purge", "person/1", "--reason", "x", client=client, check=False).returncode != 0
+    wait_for(lambda: [len(entry["keys"]) for entry in search(one_node, "--key", "person/1", "--denied")] == [1, 1], "both entries")
+
+
 def test_credentials_are_not_mistaken_for_filters(audited):
     certificate, key = audited.pki.path("app.crt"), audited.pki.path("app.key")
     expect(audited, 2, "--tls-key", "--cert", certificate, "--key", key)
