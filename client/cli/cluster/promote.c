@@ -228,6 +228,23 @@ static int promote_region(struct command_context *ctx, const sr_failover_status 
     return code;
 }
 
+/* Short calls get past a lost endpoint quickly. They repeat for the whole timeout, because another
+ * run of the command may be restarting all standbys. */
+static const sr_failover_status *first_status(struct sr_remote *remote, struct sr_err *err)
+{
+    unsigned timeout_ms = remote->timeout_ms;
+    uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
+    remote->timeout_ms = remote->has_default_timeout ? SURVEY_TIMEOUT_MS : timeout_ms;
+    const sr_failover_status *status = survey_status(remote, err);
+    while (status == NULL && remote->code != STRONGROOM_DENIED &&
+           sr_clock_monotonic_ms() < deadline_ms) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        status = survey_status(remote, err);
+    }
+    remote->timeout_ms = timeout_ms;
+    return status;
+}
+
 static int run_promote(struct command_context *ctx)
 {
     if (option_is_set(ctx, "--rehearsal") && option_is_set(ctx, "--force")) {
@@ -236,10 +253,7 @@ static int run_promote(struct command_context *ctx)
     }
     ctx->remote.skip_login = true;
     struct sr_remote *remote = command_remote(ctx);
-    unsigned timeout_ms = remote->timeout_ms;
-    remote->timeout_ms = remote->has_default_timeout ? SURVEY_TIMEOUT_MS : timeout_ms;
-    const sr_failover_status *first = survey_status(remote, &ctx->err);
-    remote->timeout_ms = timeout_ms;
+    const sr_failover_status *first = first_status(remote, &ctx->err);
     if (first == NULL) {
         return sr_remote_fail(remote, &ctx->err);
     }

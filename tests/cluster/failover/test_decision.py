@@ -3,6 +3,7 @@
 to 0140)."""
 
 import concurrent.futures
+import socket
 import subprocess
 
 import grpc
@@ -10,7 +11,7 @@ import pytest
 
 from attack.member import forward, frame, message, rejected_count, speak_as
 from harness import members, messages
-from harness.cluster import STRONGROOM, Cluster, Pki, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.erasure.cluster import put, records
 from harness.failover import (DECISION, EXIT_SUPERSEDED, PROPOSAL, call, export_lost, lose, new_decision, promote,
                               rejected_promotion, replicate, second_certificate, sign_status, signed, step,
@@ -58,6 +59,21 @@ def test_other_runs_finish_the_decision_while_its_source_restarts(cluster):
         [new] = set(pool.map(lambda name: promote(cluster, client=name)["cluster"], ["failover", "approver"]))
     cluster.wait_ready()
     assert {node.status().header.cluster_id for node in cluster.secondary} == {int(new, 16)}
+
+
+@pytest.mark.parametrize("cluster", [1], indirect=True)
+def test_a_run_waits_for_endpoints_that_are_all_restarting(cluster):
+    [standby] = cluster.secondary
+    replicate(cluster)
+    lose(cluster.nodes)
+    host, port = standby.endpoint.removeprefix("https://").split(":")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with socket.create_server((host, int(port))) as listener:
+            listener.settimeout(WAIT_TIMEOUT_S)
+            run = pool.submit(promote, cluster, "--timeout", "60")
+            listener.accept()[0].close()
+        standby.start()
+        assert int(run.result()["cluster"], 16) == standby.status().header.cluster_id
 
 
 def test_the_nodes_check_each_step_and_a_lost_source_is_replaced(cluster):
