@@ -114,7 +114,8 @@ def test_the_runbook(disaster, record_property):
                 cluster.strongroom("member", "wait", node.name)
                 cluster.nodes.append(node)
 
-    book = Runbook(cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=fleet.recovery_key, NAME=first.name)
+    book = Runbook(cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=fleet.recovery_key,
+                   FROM=fleet.s3.url, NAME=first.name)
     book.run(look)
     assert not fleet.recovery_key.exists()
 

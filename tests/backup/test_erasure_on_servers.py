@@ -166,7 +166,8 @@ def test_retiring_a_predecessor_deletes_all_versions_of_its_keys_and_no_locked_b
     old = node.stored_cluster_id()
     fleet.destroy()
     locked = {key for key in fleet.s3.client.keys(fleet.s3.bucket) if f"{old}/" in key}
-    cluster.strongroom("backup", "restore", "--recovery-key", fleet.recovery_key, "--config", node.config_path)
+    cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
+                       "--config", node.config_path)
     for key in key_objects(fleet.s3):  # hide them behind a delete marker
         assert fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}").status == 204
     cluster.start()

@@ -281,7 +281,7 @@ def test_commands_for_alerts(site):
 def test_disaster(site):
     for node in site.nodes:
         node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
-    follow("disaster", site.nodes[0], RECOVERY_KEY="/srv/paper")
+    follow("disaster", site.nodes[0], FROM=f"file://{TARGET}", RECOVERY_KEY="/srv/paper")
 
 
 def test_add_and_replace_nodes(site):

@@ -17,8 +17,7 @@
 
 const struct command_option source_options[] = {
     OPTION("--from URL", "location of the backups: s3://BUCKET/PREFIX or file:///DIR"),
-    OPTION("--target NAME", "instead of --from, a target in backup.targets of the configuration "
-                            "(default for a restore: the first)"),
+    OPTION("--target NAME", "instead of --from, a target in backup.targets of the configuration"),
     OPTION("--cluster ID", "the cluster, if the target has backups of several"),
     OPTION("--signed-by FINGERPRINT",
            "ignore backups that another key signed; without it, compare the printed fingerprint"),
@@ -109,7 +108,8 @@ static void apply_overrides(const struct sr_target_config *flags, struct sr_targ
     config->profile = flags->profile != NULL ? flags->profile : config->profile;
 }
 
-/* Combines the options and the configuration into the target's settings. */
+/* Combines the options and the configuration into the target's settings. There is no default
+ * target, because cluster.initial_policy may name one that the cluster has left. */
 static int resolve_target(const struct source *source, const struct sr_config *config,
                           struct sr_target_config *ret, struct sr_err *err)
 {
@@ -167,11 +167,6 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
 {
     const char *key_path = option_text(ctx, "--recovery-key", NULL);
     source->config = option_is_set(ctx, "--config") ? command_config(ctx) : NULL;
-    const struct sr_config_backup *backup = source->config != NULL ? source->config->backup : NULL;
-    if (source->target == NULL && source->flags.url == NULL && backup != NULL &&
-        backup->targets_count > 0) {
-        source->target = backup->targets[0].name;
-    }
     if (key_path != NULL) {
         SR_TRY(sr_recovery_private_read(key_path, &source->key, err));
     }

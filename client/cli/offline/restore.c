@@ -36,8 +36,6 @@
 #define RESTORE_EXCLUDED_MAX 64
 /* The default number of concurrent downloads. Most objects are small, so latency dominates. */
 #define PARALLEL 8
-/* A target that was unused for longer may have been replaced by another. */
-#define UNUSED_MS_MAX UINT64_C(3600000)
 
 struct restore {
     struct source source;
@@ -373,27 +371,6 @@ static void warn_of_live_owner(const struct restore *restore)
     }
 }
 
-/* cluster.initial_policy does not follow later changes of the targets, and a former target looks
- * like that of a cluster that was lost at the time. Only the operator knows which it is. */
-static int check_target_is_current(struct restore *restore)
-{
-    const Strongroom__OwnerObject *owner = restore->source.owner.body;
-    uint64_t used_ms = restore->plan->newest->body->finished_ms;
-    if (owner != NULL && owner->time_ms > used_ms) {
-        used_ms = owner->time_ms;
-    }
-    if (restore->source.flags.url != NULL || restore->plan_options.revision_min != 0 ||
-        used_ms + UNUSED_MS_MAX > sr_clock_wall_ms()) {
-        return SR_OK;
-    }
-    char when[SR_RFC3339_CHARS];
-    return sr_err_set(&restore->err, SR_REJECTED,
-                      "the target in cluster.initial_policy was last used at %s. If the cluster "
-                      "ran after that, pass its later target as --from; otherwise confirm the "
-                      "plan's revision with --known",
-                      sr_rfc3339_text(used_ms, when));
-}
-
 static int replan(struct restore *restore)
 {
     restore->needs_replan = false;
@@ -417,7 +394,6 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     if (restore->dry_run) {
         return SR_OK;
     }
-    SR_TRY(check_target_is_current(restore));
     SR_TRY(lock_work_dir(restore));
     status = execute_plan(restore);
     while (restore->needs_replan) {
@@ -494,7 +470,7 @@ const struct command restore_commands[] = {
         "of its cluster.members join it when they start with empty data directories. The new "
         "cluster has a different ID, so no old member can rejoin it. If the "
         "restore is interrupted, run the same command again: it reuses what it has downloaded.\n"
-        "    strongroom backup restore --recovery-key FILE --config FILE",
+        "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
         OPTIONS(
             OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
             OPTION("--config FILE", "the configuration of the new node, whose data_dir is created"),

@@ -49,7 +49,7 @@ def test_a_second_cluster_writes_only_after_a_takeover_and_an_erased_key_never_r
     cluster.start()
     put(old, b"person/1/notes", b"confidential")
     deployment.wait_backed_up()
-    restored = elsewhere.strongroom("backup", "restore", "--config", new.config_path, "--recovery-key", deployment.key)
+    restored = elsewhere.strongroom("backup", "restore", "--target", "far", "--config", new.config_path, "--recovery-key", deployment.key)
     new.start()
     elsewhere.wait_ready()
     rejected = elsewhere.strongroom("backup", "adopt", "--force", check=False)
@@ -75,7 +75,7 @@ def test_a_cluster_that_takes_its_target_back_is_restorable_before_it_deletes(de
     cluster.start()
     put(old, b"person/1/notes", b"1")
     deployment.wait_backed_up()
-    elsewhere.strongroom("backup", "restore", "--config", new.config_path, "--recovery-key", deployment.key)
+    elsewhere.strongroom("backup", "restore", "--target", "far", "--config", new.config_path, "--recovery-key", deployment.key)
     new.start()
     elsewhere.wait_ready()
     elsewhere.strongroom("backup", "adopt", "--take-over", *options)
@@ -116,7 +116,8 @@ def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, el
     shutil.rmtree(deployment.target / "owner")  # any other cluster would now take the target at once
     stored, evidence = listing(deployment.target), deployment.path / "evidence.json"
     for _ in range(2):
-        book = Runbook(elsewhere, "rehearsal", node, CONFIG=node.config_path, RECOVERY_KEY=deployment.key, REPORT=evidence)
+        book = Runbook(elsewhere, "rehearsal", node, CONFIG=node.config_path, RECOVERY_KEY=deployment.key,
+                       FROM=deployment.url, REPORT=evidence)
         book.run_block(blocks("rehearsal")[0])
         book.run_block(blocks("rehearsal")[-1])
         report = json.loads(evidence.read_text())

@@ -29,7 +29,8 @@ def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):  # noqa:
     early = subprocess.run([STRONGROOMD, "--config", config], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
     assert early.returncode == 1 and "its restore is not complete" in early.stderr
 
-    restored = run("backup", "restore", "--config", config, "--recovery-key", "r/operator/recovery.key")
+    restored = run("backup", "restore", "--from", f"file://{tmp_path}/target", "--config", config,
+                   "--recovery-key", "r/operator/recovery.key")
     assert restored.returncode == 0, restored.stderr
     cluster.start(2)
     wait_for(lambda: "n1 has not claimed its reserved member slot" in cluster.root("status").stdout, "the finding")
@@ -72,7 +73,8 @@ def test_a_second_restored_node_does_not_start(tmp_path):
         deployment.wait_backed_up()
         deployment.end()
         for node in cluster.nodes:
-            cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key)
+            cluster.strongroom("backup", "restore", "--from", deployment.url, "--config", node.config_path,
+                               "--recovery-key", deployment.key)
         first.start()
         cluster.wait_leader()
         for _ in range(2):

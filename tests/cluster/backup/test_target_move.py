@@ -2,14 +2,12 @@
 """Tests restores after a cluster has moved to another backup target."""
 
 import shutil
-import struct
 from contextlib import closing
 
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.command import findings
 from harness.erasure.cluster import PATTERN, put
-from harness.process import preload
 
 
 def test_a_former_target_is_restored_only_on_request(tmp_path):
@@ -30,19 +28,17 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
         put(node, b"person/1/notes", b"after")
         after = cluster.revision()
         cluster.strongroom("backup", "create")
-    (tmp_path / "clock").write_bytes(struct.pack("q", 2 * 3600 * 10**9))
 
     def restore(*options, check=True):
         shutil.rmtree(node.data_dir, ignore_errors=True)
         return cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key,
-                                  "--json", *options, check=check,
-                                  env={**preload("clock_shift"), "STRONGROOM_CLOCK_SHIFT": str(tmp_path / "clock")})
+                                  "--json", *options, check=check)
 
     def restored_revision(*options):
         return findings(restore(*options))["created"]["restored_revision"]
 
-    assert "was last used at" in restore(check=False).stderr and not node.data_dir.exists()
+    assert "specify either --from" in restore(check=False).stderr and not node.data_dir.exists()
     assert restored_revision("--from", new) == after
-    assert restored_revision("--known", str(before)) == before
+    assert restored_revision("--target", "far") == before
     shutil.rmtree(deployment.target / "subjects")
     assert restored_revision("--from", old, "--keys-from", new) == before

@@ -20,8 +20,8 @@ def restore(deployment, first):
     assert first.stop() == 0
     shutil.rmtree(first.data_dir)
     key = shutil.copy(deployment.key, deployment.path / "copy.key")
-    Runbook(deployment.cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=key, NAME=first.name).run(
-        lambda number: number == 2 and deployment.cluster.wait_ready())
+    Runbook(deployment.cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=key, NAME=first.name,
+            FROM=deployment.url).run(lambda number: number == 2 and deployment.cluster.wait_ready())
 
 
 def recover(deployment, first):
