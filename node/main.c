@@ -154,9 +154,9 @@ static int exit_code(const char *what, const struct sr_err *err)
         code = EXIT_CONFIG; /* a restart would succeed as soon as the other cluster is down */
     } else if (err->status == SR_SUPERSEDED) {
         code = EXIT_REMOVED;
-        hint =
-            "after a promotion, review its last writes with strongroom node export-lost. Add it to "
-            "the new cluster with strongroom node rebuild: see docs/operations/failover.md";
+        hint = "see docs/operations/failover.md to review its last writes with strongroom node "
+               "export-lost, add it to the new cluster with strongroom node rebuild, or undo a "
+               "mistake with strongroom node unfence";
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
         hint = "this node's data is corrupt: rebuild it from its peers with strongroom node "

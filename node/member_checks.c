@@ -97,11 +97,11 @@ int sr_first_member_check(const struct sr_config *config, const struct sr_datadi
         const Strongroom__Hello *hello = bulk != NULL ? sr_bulk_hello(bulk) : NULL;
         if (hello != NULL && hello->config_id == 0 && hello->cluster_id != 0 &&
             hello->cluster_id != dir->current_cluster_id) {
-            return sr_err_set(
-                err, SR_EXISTS,
-                "%s runs in another cluster, %016" PRIx64
-                ": restore only one node, and start the others with an empty data_dir",
-                slot->name, hello->cluster_id);
+            return sr_err_set(err, SR_EXISTS,
+                              "%s runs in another cluster, %016" PRIx64
+                              ". If that cluster has the records, keep it, and rebuild this node "
+                              "instead. Otherwise stop its nodes, and move their data_dir aside",
+                              slot->name, hello->cluster_id);
         }
     }
     return SR_OK;

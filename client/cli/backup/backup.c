@@ -218,7 +218,8 @@ static bool knows_related(const BackupStatus *status, const struct adoption *ado
                     : chain->prefix_id == 0 || owner == NULL || owner->owner_epoch == 0)) {
             (void)sr_err_set(err, SR_AGAIN, "%s: %s", target->name,
                              is_own ? "this cluster has no full backup there yet"
-                                    : "its owner is not known yet");
+                                    : "its owner is not known yet (if the target is lost, remove "
+                                      "it from the policy)");
             return false;
         }
     }
@@ -308,8 +309,10 @@ static int print_adoption(struct command_context *ctx, const struct adoption *ad
                : output_failure(
                      ctx->command, EXIT_FAILED,
                      is_owner(status, rejected)
-                         ? "stop that cluster, or use --take-over if this one replaces it"
-                         : "make sure that you need nothing from its backups, then use --force",
+                         ? "in an exercise, go no further. If this cluster replaces that one, stop "
+                           "it, or use --take-over, which ends its backups and can stop its nodes"
+                         : "make sure that you need nothing from its backups, then use --force, "
+                           "which also stops the nodes of a predecessor",
                      "%s: cluster %016" PRIx64 " is not adopted: %s", rejected->target,
                      rejected->cluster_id, rejected->error);
 }

@@ -38,8 +38,10 @@ static int check_no_other_runs(const struct sr_owner_lookup *lookup, uint64_t cl
                                struct sr_err *err)
 {
     char text[SR_OWNER_TEXT_BYTES];
+    bool has_other = false;
     for (unsigned i = 0; i < lookup->count; i++) {
         const struct sr_owner *owner = &lookup->results[i].owner;
+        has_other |= owner->body != NULL && owner->current.cluster_id != cluster_id;
         if (lookup->results[i].err.status != SR_OK) {
             output_warning("cannot check whether the successor runs: %s",
                            lookup->results[i].err.text);
@@ -49,6 +51,10 @@ static int check_no_other_runs(const struct sr_owner_lookup *lookup, uint64_t cl
                               "%s may be running: stop it, and wait for its heartbeat to time out",
                               sr_owner_text(owner, text));
         }
+    }
+    if (!has_other) {
+        output_warning("the successor owns no target of cluster.initial_policy: make sure that it "
+                       "is stopped, or both clusters will accept writes");
     }
     return SR_OK;
 }

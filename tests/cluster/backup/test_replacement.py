@@ -80,6 +80,10 @@ def test_an_old_quorum_that_returns_after_the_runbook_stops(deployment, runbook)
         if first.is_running():
             first.kill()
         shutil.rmtree(deployment.target / "owner", ignore_errors=True)
+    config = "--config", others[0].config_path
+    assert "node unfence" in others[0].log()
+    assert "cluster recover" in cluster.strongroom("node", "export-lost", *config, check=False).stderr
+    assert "make sure that it is stopped" in cluster.strongroom("node", "unfence", *config, "--reason", "a test").stderr
 
 
 def test_only_a_successful_adoption_fences_and_that_can_be_undone(deployment, elsewhere):
@@ -93,6 +97,7 @@ def test_only_a_successful_adoption_fences_and_that_can_be_undone(deployment, el
     restore_on(elsewhere, deployment)
     rejected = elsewhere.strongroom("backup", "adopt", check=False)
     assert "owns the target" in rejected.stderr and "is replaced" not in rejected.stdout
+    assert "can stop its nodes" in rejected.stderr
     assert cluster.get("a") == "1"
     assert "is replaced" in elsewhere.strongroom("backup", "adopt", "--take-over").stdout
     assert old.wait_exit() == EXIT_SUPERSEDED

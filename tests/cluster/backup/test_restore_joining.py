@@ -80,6 +80,7 @@ def test_a_second_restored_node_does_not_start(tmp_path):
         for _ in range(2):
             rejected = second.run_once()
             assert rejected.returncode == 2 and "n1 runs in another cluster" in rejected.stderr
+            assert "rebuild this node instead" in rejected.stderr
         shutil.rmtree(second.data_dir)
         second.start()
         cluster.strongroom("member", "wait", second.name)
