@@ -76,9 +76,9 @@ def test_each_option_is_completed():
 
 def test_each_option_that_the_code_reads_is_defined():
     """Options are looked up by name, so a misspelled one would silently appear to be unset."""
-    source = "".join(path.read_text() for path in (ROOT / "client/cli").rglob("*.c"))
+    source = "".join(path.read_text() for path in (ROOT / "client/cli").rglob("*.[ch]"))
     read = set(re.findall(r'\boption_(?:is_set|text|number|at)\(\s*[\w>-]+,\s*"([^"]*)"', source))
-    defined = set(re.findall(r'(?:OPTION\(|\.key =)\s*"(--[\w-]+)', source)) | options("key", "wait")
+    defined = set(re.findall(r'(?:OPTION\(|\.key =)\s*"(--[\w-]+)', source))
     assert "--config" in read and read <= defined
 
 
