@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "proto/command.h"
+#include "proto/lineage.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/policy/diff.h"
@@ -59,6 +60,13 @@ static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__Policy
     return min_ms;
 }
 
+bool sr_policy_awaits_dismissal(const struct sr_controller_loop_options *node)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    return node->dismissed_id != 0 &&
+           !sr_is_dismissed(membership->dismissed, membership->n_dismissed, node->dismissed_id);
+}
+
 /* Whether this node is the leader, and knows of nothing that would block a cancellation. */
 static bool can_commit(const struct sr_controller_loop_options *node,
                        const struct sr_consensus_info *info)
@@ -72,7 +80,7 @@ static bool can_commit(const struct sr_controller_loop_options *node,
 static void count_time(struct sr_policy_task *task, const struct sr_controller_loop_options *node,
                        const struct sr_consensus_info *info, uint64_t left_ms)
 {
-    if (left_ms == NOTHING_PENDING || !can_commit(node, info)) {
+    if (left_ms == NOTHING_PENDING || !can_commit(node, info) || sr_policy_awaits_dismissal(node)) {
         task->counting_term = 0;
         return;
     }

@@ -742,14 +742,15 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
 }
 
 int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,
-                                bool is_promotion, struct sr_err *err)
+                                uint64_t abandoned_id, struct sr_err *err)
 {
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return SR_OK;
     }
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
-    if (is_promotion) {
+    if (abandoned_id != 0) {
+        (void)sr_key_copies_add(&builder->state, STRONGROOM__KEY_COPY__KIND__CLUSTER, abandoned_id);
         sr_grace_periods_restart(&builder->state);
     }
     return install(builder, hash, err);

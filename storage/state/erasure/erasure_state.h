@@ -46,9 +46,11 @@ void sr_erasure_holders_of(const Strongroom__Membership *members,
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err);
-/* Apply thread: after a change of the membership, record removed members as former key holders. A
- * promotion also restarts the grace periods. Fails only if the store fails. */
+/* Apply thread: after a change of the membership, record removed members as former key holders.
+ * Unless it is 0, the cluster @abandoned_id may have key holders and cancellations that this one
+ * lacks: it becomes a former key holder, and the grace periods restart. Fails only if the store
+ * fails. */
 int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,
-                                bool is_promotion, struct sr_err *err);
+                                uint64_t abandoned_id, struct sr_err *err);
 
 #endif

@@ -174,7 +174,7 @@ static Strongroom__V1__PendingAction *add_action(struct step *step)
  * restart, and the IDs jump ahead like revisions. */
 static void inherit_actions(Strongroom__V1__PolicyState *state, uint64_t now_ms)
 {
-    state->last_id = state->last_id > now_ms / 1000 ? state->last_id : now_ms / 1000;
+    state->last_id = state->last_id > now_ms ? state->last_id : now_ms;
     for (size_t i = 0; i < state->n_pending; i++) {
         state->pending[i]->elapsed_ms = 0;
         state->pending[i]->is_counting = false;
@@ -734,7 +734,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
     return SR_OK;
 }
 
-int sr_policy_apply_promotion(struct sr_store *store, uint64_t now_ms, struct sr_err *err)
+int sr_policy_restart_actions(struct sr_store *store, uint64_t now_ms, struct sr_err *err)
 {
     SR_SHARED Strongroom__V1__PolicyState *state = sr_system_record_copy(store, SR_SYSTEM_POLICY);
     inherit_actions(state, now_ms);

@@ -79,7 +79,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     restored = deployment.restore("--to", deployment.path / "restored")
     assert restored.returncode == 0 and f"source       cluster {new}" in restored.stdout, restored.stderr
     cluster.strongroom("backup", "adopt", "--retire")
-    assert record_wipes(cluster) == [("member", name) for name in ("n1", "n2", "n3")]
+    assert record_wipes(cluster) == [("cluster", "")] + [("member", name) for name in ("n1", "n2", "n3")]
     wait_complete(standby, 1)
     left = Investigator(deployment.key).read_target(deployment.target)
     assert not left.decrypts(b"person/1/") and left.decrypts(b"person/2/")

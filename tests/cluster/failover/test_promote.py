@@ -105,7 +105,7 @@ def test_failover_fencing_and_rebuilding(make):
     s2.start()
     cluster.wait_ready()
     erased = erase(cluster, "person/2/")
-    assert not erased["complete"] and sorted(one["name"] for one in erased["former_holders"]) == ["n1", "n2", "n3"]
+    assert not erased["complete"] and sorted(one["name"] for one in erased["former_holders"]) == ["", "n1", "n2", "n3"]
     [entry] = audit.search(cluster, "--operation", "cluster.promotion")
     assert entry["certificate"] == "failover" and f"cluster_id={result['cluster']}" in entry["detail"]
     audit.verify(cluster)
