@@ -180,6 +180,7 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
         struct sr_err ignored = {0};
         (void)sr_owner_read(keys != NULL ? keys : source->targets[0], &source->owner, &ignored);
         source->subjects.owner_id = source->owner.current.cluster_id;
+        source->subjects.lineage = source->owner.lineage;
     }
     return SR_OK;
 }

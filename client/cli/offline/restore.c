@@ -26,6 +26,7 @@
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
+#include "node/backup/owner_lookup.h"
 #include "node/datadir/create.h"
 #include "node/datadir/from_backup.h"
 #include "storage/backup/owner.h"
@@ -36,6 +37,8 @@
 #define RESTORE_EXCLUDED_MAX 64
 /* The default number of concurrent downloads. Most objects are small, so latency dominates. */
 #define PARALLEL 8
+/* How long the other targets have for their first response. */
+#define LOOKUP_MS 5000
 
 struct restore {
     struct source source;
@@ -282,6 +285,12 @@ static void print_created(const struct restore *restore, const struct sr_restore
         output_warning("if keys were lost, hidden subjects may be readable again, and so may "
                        "erased values that are older than their pattern: repeat those erasures");
     }
+    uint64_t owner_id = restore->source.subjects.owner_id;
+    if (owner_id != 0 && owner_id != restore->plan->cluster_id) {
+        output_warning("repeat any erasures and cancellations of cluster %016" PRIx64
+                       " that the new cluster lacks",
+                       owner_id);
+    }
     print_users(restore, &staged->narrowed);
     output_result(NULL,
                   "  continues    at revision %" PRId64 ", with the history that the backup has\n",
@@ -371,6 +380,56 @@ static void warn_of_live_owner(const struct restore *restore)
     }
 }
 
+/* Sets @ret to the last revision at the configured target of @found. */
+static int read_last_revision(const struct restore *restore, const struct sr_owner_result *found,
+                              int64_t *ret, struct sr_err *err)
+{
+    struct source other = {
+        .config = restore->config, .target = found->target, .ignore_rate_limit = true};
+    struct sr_restore_options options = {.cluster_id = restore->source.cluster_id,
+                                         .owner = &found->owner,
+                                         .signed_by = restore->source.signed_by,
+                                         .salvage = true};
+    struct sr_target *target = NULL;
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    SR_TRY(source_open_target(&other, &target, err));
+    int status = sr_plan_create(target, &options, &plan, err);
+    sr_target_close(target);
+    *ret = plan->newest_revision;
+    return status;
+}
+
+/* The source may have missed the last writes, legal holds, and erasures. During a rehearsal, the
+ * targets advance all the time. */
+static void warn_of_later_backups(const struct restore *restore)
+{
+    const struct sr_config_backup *backup =
+        restore->config != NULL ? restore->config->backup : NULL;
+    if (backup == NULL || backup->targets_count < 2 || restore->rehearsal_ms != 0) {
+        return;
+    }
+    SR_AUTO(sr_owner_lookup_close) struct sr_owner_lookup lookup = {0};
+    sr_owner_lookup(backup, LOOKUP_MS, &lookup);
+    for (unsigned i = 0; i < lookup.count; i++) {
+        struct sr_owner_result *found = &lookup.results[i];
+        int64_t revision = 0;
+        if (restore->source.target != NULL
+                ? strcmp(found->target, restore->source.target) == 0
+                : sr_target_same_url(backup->targets[i].url, restore->source.flags.url)) {
+            continue;
+        }
+        if (found->err.status != SR_OK ||
+            read_last_revision(restore, found, &revision, &found->err) != SR_OK) {
+            output_warning("cannot check whether target %s has later backups: %s", found->target,
+                           found->err.text);
+        } else if (revision > restore->plan->newest_revision) {
+            output_warning("target %s has later backups, up to revision %" PRId64
+                           ": restore from it, or its writes, holds, and erasures are lost",
+                           found->target, revision);
+        }
+    }
+}
+
 static int replan(struct restore *restore)
 {
     restore->needs_replan = false;
@@ -391,6 +450,7 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     }
     warn_of_live_owner(restore);
     SR_TRY(make_plan(restore));
+    warn_of_later_backups(restore);
     if (restore->dry_run) {
         return SR_OK;
     }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "proto/lineage.h"
 #include "storage/backup/key_page.h"
 
 /* A cluster that runs may replace objects after they were listed. A further attempt downloads only
@@ -168,6 +169,32 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
     return status;
 }
 
+/* Gets the keys of a promoted owner, which show its later erasures and cancellations. SR_NOT_FOUND:
+ * there are none, or the promotion may have lost subjects or erasures that the restore needs. */
+static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_source *source,
+                            struct sr_target *target, struct sr_subject_keys_name needed,
+                            struct sr_archive_keyring keyring, struct sr_buf *ret,
+                            struct sr_err *err)
+{
+    const Strongroom__Promotion *promotion =
+        sr_lineage_successor(source->lineage, needed.cluster_id);
+    if (promotion == NULL || source->may_be_stale ||
+        plan->revision > promotion->committed_revision) {
+        return SR_NOT_FOUND;
+    }
+    SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
+    SR_TRY(sr_subject_keys_list(source->target != NULL ? source->target : target, needed.lineage,
+                                &list, err));
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.names[i].cluster_id == needed.cluster_id &&
+            list.names[i].index > promotion->committed_index) {
+            return SR_NOT_FOUND;
+        }
+    }
+    needed.cluster_id = source->owner_id;
+    return fetch_newest(source, target, &needed, plan->fingerprint, keyring, ret, err);
+}
+
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
                         struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err)
@@ -186,8 +213,11 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     /* A page that seems lost may only have been replaced, so first try to get all. */
     struct sr_subject_source strict = *source;
     strict.drops_keyless = false;
-    int status =
-        sr_subject_keys_fetch(&strict, target, &needed, plan->fingerprint, keyring, ret, err);
+    int status = fetch_successors(plan, &strict, target, needed, keyring, ret, err);
+    if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
+        status =
+            sr_subject_keys_fetch(&strict, target, &needed, plan->fingerprint, keyring, ret, err);
+    }
     if (!source->drops_keyless || (status != SR_NOT_FOUND && status != SR_CORRUPT)) {
         return status;
     }

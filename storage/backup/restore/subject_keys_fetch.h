@@ -14,8 +14,9 @@ struct sr_subject_source {
     const struct sr_recovery_private *key;
     const char *signed_by; /* a cluster restored from these backups */
     uint64_t owner_id;     /* of the target, whose keys replace those that it has adopted; or 0 */
-    bool may_be_stale;     /* older keys are better than none */
-    bool drops_keyless;    /* skip records whose keys are lost */
+    const Strongroom__Lineage *lineage; /* of that owner; or NULL */
+    bool may_be_stale;                  /* older keys are better than none */
+    bool drops_keyless;                 /* skip records whose keys are lost */
 };
 
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests erasures and pending actions when a cluster continues without the last changes of another."""
+
+import json
+import shutil
+from contextlib import closing
+
+import pytest
+
+from harness.backup.restore import BackedUpCluster
+from harness.cluster import wait_for
+from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
+from harness.failover import promote, replicate, wait_leaderless
+
+FIRST, SECOND = {b"person/1/notes": b"1"}, {b"person/2/notes": b"2"}
+
+
+@pytest.fixture
+def regions(tmp_path):
+    """A voter and a standby with two subjects, of which the first is hidden."""
+    made = BackedUpCluster(tmp_path, size=1, standbys=1)
+    nodes = list(made.nodes)
+    for node in nodes:
+        node.grace_period_ms, node.backup["claim_timeout"] = None, "2s"
+    try:
+        start_with_subjects(made.cluster)
+        made.wait_backed_up()
+        for key, value in (FIRST | SECOND).items():
+            put(nodes[0], key, value)
+        erase(made.cluster, "person/1/")
+        made.before = made.wait_backed_up()
+        put(nodes[0], b"later", b"")
+        replicate(made.cluster)
+        yield made
+    finally:
+        made.cluster.nodes = nodes
+        made.cluster.close()
+
+
+def fail_over(regions):
+    primary, standby = regions.nodes
+    primary.kill()
+    if not standby.is_running():
+        standby.start()
+        wait_leaderless([standby])
+    promote(regions.cluster)
+    regions.cluster.nodes = [standby]
+    regions.cluster.strongroom("backup", "create")
+
+
+def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_other_cluster(regions):
+    cluster, (primary, standby) = regions.cluster, regions.nodes
+    clock = status(primary).state.clock_id
+    fail_over(regions)
+    holders = record_wipes(cluster)
+    purge = "purge", "later", "--reason", "misfiled", "--json"
+    abandoned = json.loads(cluster.strongroom(*purge).stdout)["pending_id"]
+    standby.kill()
+    cluster.nodes = [primary]
+    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
+    wait_for(lambda: cluster.strongroom(*unfence, check=False).returncode == 0, "the heartbeat to time out")
+    primary.start()
+    wait_for(lambda: "a promotion is undone" in primary.log(), "the dismissal")
+    assert status(primary).state.clock_id > clock
+    assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] > abandoned
+    assert holders == [("cluster", ""), ("member", primary.name)]
+    assert record_wipes(cluster) == [("cluster", "")]
+
+
+@pytest.mark.parametrize("loses_erasure", [False, True])
+def test_a_restore_before_the_adoption_uses_the_keys_that_have_the_last_erasure(regions, loses_erasure):
+    cluster, (primary, standby) = regions.cluster, regions.nodes
+    if loses_erasure:
+        assert standby.stop() == 0
+        erase(cluster, "person/2/")
+    fail_over(regions)
+    if not loses_erasure:
+        erase(cluster, "person/1/", "--cancel")
+        erase(cluster, "person/2/")
+    standby.kill()
+    cluster.nodes = [primary]
+    restored = restore_new_cluster(regions, "--rehearsal", "--cluster", primary.stored_cluster_id(), "--at", regions.before)
+    assert restored.returncode == 0, restored.stderr
+    assert records(regions.start()) == ({} if loses_erasure else FIRST)
+
+
+def test_a_restore_warns_if_its_target_missed_a_hold(tmp_path):
+    deployment = BackedUpCluster(tmp_path, size=1)
+    [node] = deployment.nodes
+    second = tmp_path / "second"
+    second.mkdir()
+    node.backup["targets"].append({"name": "second", "url": f"file://{second}"})
+    with closing(deployment.cluster) as cluster:
+        start_with_subjects(cluster)
+        cluster.strongroom("backup", "create")
+        away = deployment.target.rename(tmp_path / "away")
+        cluster.strongroom("hold", "place", "person/1/", "--reason", "case 17")
+        held = cluster.revision()
+
+        def has_hold():
+            target = json.loads(cluster.strongroom("backup", "status", "--json", check=False).stdout)["targets"][1]
+            return any(target[kind].get("revision", 0) >= held for kind in ("full", "incremental"))
+
+        wait_for(has_hold, "the backup of the hold")
+    away.rename(deployment.target)
+
+    def restore(*options):
+        shutil.rmtree(node.data_dir, ignore_errors=True)
+        return cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key,
+                                  *options).stderr
+
+    assert "target second has later backups" in restore("--from", deployment.url)
+    assert "later backups" not in restore("--target", "second")
+    shutil.rmtree(second)
+    assert "cannot check whether target second" in restore("--target", "far")
