@@ -26,13 +26,6 @@ type Client struct {
 // wrapper, with complete keys.
 var ErrWrapped = errors.New("strongroom: history, erasure, blobs, and indexes do not support a wrapped KV, such as a namespace")
 
-func (c *Client) checkUnwrapped() error {
-	if c.KV != c.kv {
-		return ErrWrapped
-	}
-	return nil
-}
-
 // New creates a client with an [Interceptor]. Unless config sets DialKeepAliveTime, it also enables keepalives, so
 // that the client leaves a silent node. MaxCallSendMsgSize defaults to 4 MiB, which fits any request that a cluster
 // accepts.

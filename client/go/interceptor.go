@@ -93,7 +93,9 @@ const (
 // Unary is a grpc.UnaryClientInterceptor.
 func (i *Interceptor) Unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	setBlobSources(request)
+	if err := setBlobSources(request); err != nil {
+		return err
+	}
 	send := func(ctx context.Context) error {
 		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
 	}

@@ -201,6 +201,19 @@ func TestNoCallLeavesANamespace(t *testing.T) {
 	equal(t, must(plain.Get(ctx, "person/2/plan")).Count, 1)
 }
 
+func TestABlobIsNotMovedIntoANamespace(t *testing.T) {
+	client, ctx := connect(t)
+	must(client.PutBlob(ctx, "inbox", strings.NewReader("outside")))
+	must(client.PutBlob(ctx, "clinic/inbox", strings.NewReader("inside")))
+	clinic := namespace.NewKV(client.KV, "clinic/")
+	_, err := clinic.Do(ctx, client.OpMoveBlob("inbox", "filed"))
+	equal(t, err, ErrWrapped)
+	_, err = clinic.Txn(ctx).Else(client.OpCopyBlob("inbox", "filed")).Commit()
+	equal(t, err, ErrWrapped)
+	equal(t, count(ctx, client, "clinic/inbox"), 1)
+	equal(t, count(ctx, client, "clinic/filed"), 0)
+}
+
 func first[T any](items iter.Seq2[T, error]) (item T, err error) {
 	for item, err = range items {
 		break

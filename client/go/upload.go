@@ -6,6 +6,7 @@ package strongroom
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -50,12 +51,12 @@ func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
 		c.callBlob(ctx, "Abort", upload) // if this fails, the upload expires
 		return clientv3.Op{}, err
 	}
-	return c.opPutBlob(key, message{}.text(1, created.text(2)).number(2, size), options), nil
+	return opPutBlob(key, message{}.text(1, created.text(2)).number(2, size), options), nil
 }
 
 // OpCopyBlob returns a put of the blob that source had before the transaction. No data is copied.
 func (c *Client) OpCopyBlob(source, key string, options ...clientv3.OpOption) clientv3.Op {
-	return c.opPutBlob(key, message{}.text(3, source), options)
+	return opPutBlob(key, message{}.text(3, source), options)
 }
 
 // OpMoveBlob returns a nested transaction that copies the blob, and deletes source.
@@ -64,28 +65,32 @@ func (c *Client) OpMoveBlob(source, key string, options ...clientv3.OpOption) cl
 }
 
 // An Op has no field for the source. It travels to the interceptor as a value with IgnoreValue, which no valid put
-// has, so an application's data is never mistaken for it. With a wrapped KV, the put stays invalid.
-func (c *Client) opPutBlob(key string, source message, options []clientv3.OpOption) clientv3.Op {
-	value := sourceMarker + string(message{}.text(100, string(source)))
-	if err := c.checkUnwrapped(); err != nil {
-		value = err.Error()
-	}
-	return clientv3.OpPut(key, value, append(slices.Clip(options), clientv3.WithIgnoreValue())...)
+// has, so an application's data is never mistaken for it. The value repeats the key, to detect a wrapper such as a
+// namespace, which changes the key but not the source.
+func opPutBlob(key string, source message, options []clientv3.OpOption) clientv3.Op {
+	value := message(sourceMarker).text(1, key).text(100, string(source))
+	return clientv3.OpPut(key, string(value), append(slices.Clip(options), clientv3.WithIgnoreValue())...)
 }
 
-func setBlobSources(request any) {
+func setBlobSources(request any) error {
 	switch request := request.(type) {
 	case *pb.PutRequest:
-		if source, found := bytes.CutPrefix(request.GetValue(), []byte(sourceMarker)); found && request.IgnoreValue {
+		if request.GetIgnoreValue() && bytes.HasPrefix(request.Value, []byte(sourceMarker)) {
+			source, sameKey := bytes.CutPrefix(request.Value, message(sourceMarker).text(1, string(request.Key)))
+			if !sameKey {
+				return ErrWrapped
+			}
 			request.Value, request.IgnoreValue = nil, false
 			request.ProtoReflect().SetUnknown(source)
 		}
 	case *pb.TxnRequest:
 		for _, op := range slices.Concat(request.GetSuccess(), request.GetFailure()) {
-			setBlobSources(op.GetRequestPut())
-			setBlobSources(op.GetRequestTxn())
+			if err := cmp.Or(setBlobSources(op.GetRequestPut()), setBlobSources(op.GetRequestTxn())); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }
 
 // writeChunks returns when all are acknowledged.

@@ -87,8 +87,8 @@ func call(ctx context.Context, conn *grpc.ClientConn, method string, request mes
 
 // callWithKeys is call for a request that contains keys, which bypass Client.KV.
 func (c *Client) callWithKeys(ctx context.Context, method string, request message) (fields, error) {
-	if err := c.checkUnwrapped(); err != nil {
-		return fields{}, err
+	if c.KV != c.kv {
+		return fields{}, ErrWrapped
 	}
 	return call(ctx, c.ActiveConnection(), method, request)
 }
