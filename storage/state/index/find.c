@@ -52,6 +52,19 @@ static bool has_value(const Strongroom__V1__FindRequest *request)
     return request->match_case == STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
 }
 
+/* A token ends with this hash, because its position would skip arbitrary records of another prefix,
+ * or of an index that was created again with another definition. */
+static void append_origin(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,
+                          const Strongroom__V1__FindRequest *request)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf origin = {0};
+    sr_buf_append(&origin, index->keys, strlen(index->keys) + 1);
+    sr_buf_append(&origin, index->field, strlen(index->field) + 1);
+    sr_buf_append_u8(&origin, index->unique != 0);
+    sr_buf_append(&origin, request->prefix.data, request->prefix.len);
+    sr_entry_append_hash(out, sr_buf_bytes(&origin));
+}
+
 /* A position contains an indexed value, and tokens end up in URLs and logs. So the subject's key
  * encrypts it, and authenticates what precedes it. The suffix keeps that from being a record's key.
  */
@@ -74,8 +87,17 @@ static void append_token(struct sr_view *view, struct sr_find *find)
 
 /* Fills the empty @position. False: the token is invalid, or its subject was erased. */
 static bool read_token(struct sr_view *view, const Strongroom__V1__IndexStatus *index,
-                       struct sr_bytes token, struct sr_buf *position)
+                       const Strongroom__V1__FindRequest *request, struct sr_buf *position)
 {
+    struct sr_bytes token = sr_bytes_from(request->page_token);
+    SR_AUTO(sr_buf_close) struct sr_buf origin = {0};
+    append_origin(&origin, index, request);
+    if (token.size <= origin.size ||
+        !sr_bytes_equal((struct sr_bytes){token.data + token.size - origin.size, origin.size},
+                        sr_buf_bytes(&origin))) {
+        return false;
+    }
+    token.size -= origin.size;
     if (token.data[0] == SR_INDEX_NUMBER || token.data[0] == SR_INDEX_STRING) {
         sr_buf_append(position, token.data, token.size);
         /* Timing a lookup from a forged position would show whether one person has a value. */
@@ -113,7 +135,7 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
         return *ret == NULL ? SR_API_INDEX_NOT_FOUND : SR_API_INDEX_NOT_READY;
     }
     return find->start.size > 0 || request->page_token.len == 0 ||
-                   read_token(view, *ret, sr_bytes_from(request->page_token), &find->start)
+                   read_token(view, *ret, request, &find->start)
                ? SR_API_NONE
                : SR_API_PAGE_TOKEN;
 }
@@ -232,6 +254,7 @@ static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr
     if (walk->is_full) {
         size_t content = sr_response_begin(&find->body, SR_RESPONSE_BYTES(RESPONSE_TOKEN));
         append_token(walk->view, find);
+        append_origin(&find->body, walk->options->index, request);
         sr_response_end(&find->body, content);
         replace_tail(&find->position, 0, sr_buf_bytes(&find->token)); /* in case a step follows */
         return SR_OK;

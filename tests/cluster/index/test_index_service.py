@@ -37,8 +37,8 @@ def status(node):
     return send(node, m.IndexListRequest()).indexes[0]
 
 
-def create(node):
-    send(node, m.IndexCreateRequest(name="nhs", keys="person/*/Patient", field="identifier[*].value", unique=True))
+def create(node, keys="person/*/Patient", field="identifier[*].value", unique=True):
+    send(node, m.IndexCreateRequest(name="nhs", keys=keys, field=field, unique=unique))
     wait_for(lambda: status(node).state != m.IndexStatus.BUILDING, "the build")
 
 
@@ -59,6 +59,22 @@ def test_a_missing_value_finds_no_one_and_a_rejection_names_its_cause(one_node):
     for value in (patient(1), patient("1"), patient("7"), b'{"a": 1, "a": 2}'):
         puts = [m.RequestOp(request_put=m.PutRequest(key=key(i), value=value if i == 8 else patient(i))) for i in range(5, 10)]
         assert rejection(node, m.TxnRequest(success=puts)).endswith(": index nhs rejects person/8/Patient")
+
+
+def test_a_page_token_needs_the_same_definition_and_prefix(one_node):
+    one_node.start()
+    node = one_node.nodes[0]
+    load(node, range(3))
+    create(node)
+    token = send(node, m.FindRequest(index="nhs", all=True, limit=1)).next_page_token
+    assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=token, prefix=b"person/0/"))
+    for changes in {"field": "id"}, {"unique": False}, {"keys": "person/*/"}, {}:
+        send(node, m.IndexDropRequest(name="nhs"))
+        wait_for(lambda: not send(node, m.IndexListRequest()).indexes, "the drop")
+        create(node, **changes)
+        if changes:
+            assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=token))
+    assert find(node, page_token=token) == [key(1), key(2)]
 
 
 def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa: F811

@@ -51,9 +51,9 @@ def test_a_lookup_leaves_no_value_behind(node):
     entry, = audited.search(node.cluster, "--operation", "index.find")
     assert [one["key"] for one in entry["keys"]] == ["person/a/Patient", "person/c/Patient"]
     assert encoded(NUMBERS[KEY]) not in token
-    assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=b"\2" + encoded(NUMBERS[KEY])))
+    assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=b"\2" + encoded(NUMBERS[KEY]) + token[-16:]))
     for at in range(1, len(token)):
-        for broken in token[:at], token[:at] + bytes([token[at] ^ 128]) + token[at + 1:]:
+        for broken in token[:at], token[:at // 2] + token[-16:], token[:at] + bytes([token[at] ^ 128]) + token[at + 1:]:
             assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=broken))
     erase(node.cluster, "person/c/")
     assert [kv.key for kv in send(node, m.FindRequest(index="nhs", all=True, page_token=token)).kvs] == [b"person/b/Patient"]
