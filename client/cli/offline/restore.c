@@ -231,11 +231,27 @@ static void clear_fetched(const struct restore *restore, const struct sr_fetch *
     (void)rmdir(fetch->dir);
 }
 
+/* Returns the start of the last backup that is restored in full. Later changes of users can be
+ * missing, even if they precede the restored point. */
+static uint64_t users_time(const struct sr_plan *plan)
+{
+    size_t last = plan->step_count - 1;
+    last -= last > 0 && sr_plan_stops_within(plan);
+    while (last > 0 && plan->until_ms != 0 &&
+           plan->steps[last]->body->started_ms > plan->until_ms) {
+        last--;
+    }
+    return plan->steps[last]->body->started_ms;
+}
+
 static void print_users(const struct restore *restore, const struct sr_users_narrowed *narrowed)
 {
     if (restore->keeps_old_users) {
-        output_result(NULL, "  users        as they were then: repeat later deletions and "
-                            "revocations before clients connect\n");
+        char time[SR_RFC3339_CHARS];
+        output_result(NULL,
+                      "  users        before clients connect, repeat any deletions, revocations, "
+                      "and `auth enable` since %s\n",
+                      sr_rfc3339_text(users_time(restore->plan), time));
     } else if (narrowed->users + narrowed->grants + narrowed->passwords > 0) {
         output_result(json_pack("{ss sI sI sI}", "type", "revoked", "users",
                                 (json_int_t)narrowed->users, "grants", (json_int_t)narrowed->grants,

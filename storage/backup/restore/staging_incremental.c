@@ -8,6 +8,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/shared.h"
+#include "proto/users.pb-c.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/history/retention.h"
@@ -270,16 +272,12 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
 }
 
 /* All changes are there, so take over the state at their end. It includes operations that leave no
- * version, such as compactions and changes of users or the policy. */
+ * version, such as compactions and changes of the policy. */
 static void apply_end_state(struct sr_staged *staged)
 {
     const struct sr_incremental_info *incremental = &staged->incremental;
     struct sr_state *state = &staged->state;
 
-    if (started_in_time(staged, incremental)) { /* or else it may have later grants */
-        sr_buf_wipe(&staged->users);
-        sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
-    }
     sr_buf_clear(&staged->policy);
     sr_buf_append(&staged->policy, staged->next_policy.data, staged->next_policy.size);
     state->applied_index = incremental->index;
@@ -293,9 +291,31 @@ static void apply_end_state(struct sr_staged *staged)
     }
 }
 
+static bool is_auth_enabled(struct sr_bytes users)
+{
+    SR_SHARED const Strongroom__AuthState *state =
+        users.size > 0 ? sr_shared_unpack(&strongroom__auth_state__descriptor, users) : NULL;
+    return state != NULL && state->enabled;
+}
+
+/* An archive that ends after the bound may have later grants. Its users count only if it enables
+ * authentication, which may have protected the records that were taken from it. */
+static bool takes_users(const struct sr_staged *staged)
+{
+    struct sr_bytes users = staged->users.size > 0
+                                ? sr_buf_bytes(&staged->users)
+                                : staged->writer->point.system_records[SR_SYSTEM_USERS].packed;
+    return (!staged->stopped && started_in_time(staged, &staged->incremental)) ||
+           (!is_auth_enabled(users) && is_auth_enabled(sr_buf_bytes(&staged->next_users)));
+}
+
 int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
 {
     SR_TRY(end_link(staged, err));
+    if (staged->added && takes_users(staged)) {
+        sr_buf_wipe(&staged->users);
+        sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
+    }
     if (staged->added && !staged->stopped) {
         apply_end_state(staged);
     }

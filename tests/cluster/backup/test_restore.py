@@ -402,7 +402,7 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
         archive.write_bytes(archive.read_bytes()[::-1])
         rejected = restore_new_cluster(deployment, "--at", str(point))
         assert rejected.returncode == 1 and "edited" in rejected.stderr and "--old-users" in rejected.stderr
-        assert "as they were then" in restore_new_cluster(deployment, "--at", str(point), "--old-users").stdout
+        assert "repeat any deletions" in restore_new_cluster(deployment, "--at", str(point), "--old-users").stdout
         deployment.start()
         assert access(cluster) == before and can_log_in("first")
 
@@ -441,6 +441,35 @@ def test_users_that_change_between_writes_are_restored(tmp_path, is_audited):
         change_user("delete", "ann")
         assert restored_users() == ["bob"]
         assert restored_users("--at", point, "--old-users") == ["ann"]
+
+
+@pytest.mark.parametrize("stops_within", [False, True])
+def test_old_users_keep_the_authentication_of_the_restored_records(tmp_path, stops_within):
+    deployment = BackedUpCluster(tmp_path, size=1)
+    with contextlib.closing(deployment.cluster) as cluster:
+        cluster.pki.client("unknown")
+        cluster.start()
+        cluster.strongroom("backup", "create")
+        away = deployment.target.rename(tmp_path / "away")  # so that one backup has all that follows
+        for name in "root", "app":
+            cluster.strongroom("user", "add", name, "--no-password")
+            cluster.strongroom("user", "grant-role", name, "root")
+        before = time_between_writes()
+        cluster.strongroom("auth", "enable")
+        cluster.put("a", "1")
+        point = cluster.revision() if stops_within else time_between_writes()
+        if stops_within:
+            cluster.put("a", "2")
+        assert cluster.nodes[0].stop() == 0  # ends an attempt that started before the point
+        away.rename(deployment.target)
+        cluster.start()
+        deployment.wait_backed_up()
+        restored = restore_new_cluster(deployment, "--at", point, "--old-users")
+        assert restored.returncode == 0, restored.stderr
+        deployment.start()
+        assert cluster.etcdctl("get", "a").stdout.split() == ["a", "1"]
+        assert "user name is empty" in cluster.strongroom("get", "a", client="unknown", check=False).stderr
+        assert re.search(r"`auth enable` since (\S+)", restored.stdout)[1] < before
 
 
 @pytest.mark.parametrize("kind", ["incremental", "full", "only full"])
