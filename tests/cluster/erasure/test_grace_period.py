@@ -158,8 +158,8 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(depl
     assert restore_new_cluster(deployment, "--at", str(early)).returncode == 0
     set_clock(node, 30 * DAY_S)  # long after the due date, and a new data directory trusts its clock
     deployment.start()
-    wait_for(lambda: all(one.due_ms for one in status(node).hidden), "new due dates")
-    assert [one.due_ms > (time.time() + 36 * DAY_S) * 1000 for one in status(node).hidden] == [True, True]
+    earliest_ms = (time.time() + 36 * DAY_S) * 1000
+    wait_for(lambda: [one.due_ms > earliest_ms for one in status(node).hidden] == [True, True], "new due dates")
     assert records(node) == {}
     erase(cluster, "person/2/", "--cancel")
     assert records(node) == OTHERS
