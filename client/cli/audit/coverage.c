@@ -66,7 +66,8 @@ static void add_gap(struct audit_coverage *coverage, enum audit_gap gap, uint64_
     const struct audit_query *query = coverage->query;
     struct audit_period *period = &coverage->gaps[gap];
     if (until_ms >= query->since_ms && (query->until_ms == 0 || from_ms <= query->until_ms)) {
-        period->from_ms = period->count++ == 0 ? from_ms : period->from_ms;
+        period->from_ms =
+            period->count++ == 0 || from_ms < period->from_ms ? from_ms : period->from_ms;
         period->until_ms = until_ms;
     }
 }
@@ -119,8 +120,10 @@ static void add_change(struct audit_coverage *coverage, const struct sr_audit_en
     } else if (sr_bytes_equal(operation, sr_bytes_of("restore")) ||
                sr_bytes_equal(operation, sr_bytes_of("cluster.promotion"))) {
         add_gap(coverage, AUDIT_GAP_RESTORED, coverage->last_ms, entry->time_ms);
+    } else if (sr_bytes_equal(operation, sr_bytes_of("node.unfence"))) {
+        add_gap(coverage, AUDIT_GAP_RESTORED, detail_number(entry, "first_ms", 0), entry->time_ms);
     }
-    uint64_t was_authenticated = audit_operations_match("audit,auth", operation)
+    uint64_t was_authenticated = audit_operations_match("audit,auth,restore", operation)
                                      ? detail_number(entry, "was_authenticated", UINT64_MAX)
                                      : UINT64_MAX;
     if (was_authenticated == 0 && has_records(entry)) {

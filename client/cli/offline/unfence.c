@@ -33,6 +33,18 @@ static uint64_t find_successor(const struct sr_datadir *dir, const struct sr_own
     return id;
 }
 
+/* Returns the time from which @successor_id may have served clients; 0: unknown. */
+static uint64_t find_start_ms(const struct sr_datadir *dir, const struct sr_owner_lookup *lookup,
+                              uint64_t successor_id)
+{
+    const Strongroom__Promotion *promotion =
+        sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id);
+    for (unsigned i = 0; promotion == NULL && i < lookup->count; i++) {
+        promotion = sr_lineage_successor(lookup->results[i].owner.lineage, dir->current_cluster_id);
+    }
+    return promotion != NULL && promotion->cluster_id == successor_id ? promotion->time_ms : 0;
+}
+
 /* SR_REJECTED: a cluster other than @cluster_id has a recent heartbeat at a target. */
 static int check_no_other_runs(const struct sr_owner_lookup *lookup, uint64_t cluster_id,
                                struct sr_err *err)
@@ -75,8 +87,10 @@ static int dismiss(const struct sr_config *config, const struct sr_owner_lookup 
     file.n_dismissed = sr_dismiss(file.dismissed, file.n_dismissed, successor_id, dismissed);
     file.dismissed = dismissed;
     file.successor = NULL;
-    (void)snprintf(detail, sizeof(detail), "from cluster %016" PRIx64 " by uid %u %s: %s",
-                   successor_id, (unsigned)getuid(), sr_audit_spool_now(now), reason);
+    (void)snprintf(detail, sizeof(detail),
+                   "first_ms=%" PRIu64 " from cluster %016" PRIx64 " by uid %u %s: %s",
+                   find_start_ms(dir, lookup, successor_id), successor_id, (unsigned)getuid(),
+                   sr_audit_spool_now(now), reason);
     SR_TRY(sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err));
     SR_TRY(sr_lineage_file_write(config->data_dir, &file, err));
     return sr_destination_restore_owner(config->data_dir, config->master_key_file, err);

@@ -10,14 +10,17 @@
  */
 #include "storage/backup/restore/staging.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/shared.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
+#include "storage/state/auth/users.h"
 #include "storage/state/index/build.h"
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
@@ -88,6 +91,7 @@ void sr_staged_close(struct sr_staged *staged)
     sr_buf_close(&staged->configuration);
     sr_buf_close(&staged->membership);
     sr_buf_wipe(&staged->audit_state);
+    sr_buf_wipe(&staged->audit_users);
     sr_buf_wipe(&staged->users);
     sr_buf_wipe(&staged->policy);
     sr_buf_close(&staged->dictionaries);
@@ -277,6 +281,22 @@ static int narrow_users(struct sr_staged *staged, struct sr_err *err)
     return status;
 }
 
+/* A restore can enable authentication, so its entry states the previous setting (decision 0132). */
+static void describe_authentication(struct sr_staged *staged)
+{
+    struct sr_audit_origin *origin = &staged->options.origin;
+    SR_SHARED const Strongroom__AuthState *users =
+        sr_shared_unpack(&strongroom__auth_state__descriptor,
+                         staged->audit_users.size > 0
+                             ? sr_buf_bytes(&staged->audit_users)
+                             : staged->writer->point.system_records[SR_SYSTEM_USERS].packed);
+    size_t used = strlen(origin->detail);
+    if (strstr(origin->detail, "was_authenticated=") == NULL) { /* finish can be retried */
+        (void)snprintf(origin->detail + used, sizeof(origin->detail) - used,
+                       " was_authenticated=%d", users != NULL && users->enabled);
+    }
+}
+
 static void build_final_header(struct sr_staged *staged, struct sr_snapshot_header *ret)
 {
     *ret = staged->writer->point;
@@ -393,6 +413,7 @@ static void fill_result(const struct sr_staged *staged, struct sr_staged_result 
 
 static int complete_state(struct sr_staged *staged, struct sr_err *err)
 {
+    describe_authentication(staged);
     SR_TRY(narrow_users(staged, err));
     return finish_state(staged, err);
 }

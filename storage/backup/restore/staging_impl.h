@@ -39,6 +39,7 @@ struct sr_staged {
     uint64_t versions;
     uint64_t requests;
     struct sr_buf audit_state;         /* empty: that of the full backup */
+    struct sr_buf audit_users;         /* likewise; the users at the end of the audit log */
     struct sr_buf users;               /* likewise */
     struct sr_buf policy;              /* likewise */
     struct sr_buf dictionaries;        /* the newest state in any incremental backup */

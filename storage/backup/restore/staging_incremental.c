@@ -201,6 +201,8 @@ static void begin_audit(struct sr_staged *staged, const struct sr_incremental_he
         staged->state.audit = header->audit_log;
         sr_buf_clear(&staged->audit_state);
         sr_buf_append(&staged->audit_state, header->audit_record.data, header->audit_record.size);
+        sr_buf_wipe(&staged->audit_users);
+        sr_buf_append(&staged->audit_users, header->users_record.data, header->users_record.size);
     }
 }
 

@@ -309,7 +309,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     store->entry_time_ms = staged->options.origin.time_ms;
     SR_TRY(import_keys(&sweep, staged->options.subject_keys, err));
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
-        return SR_OK;
+        return sr_audit_record_origin(store, &staged->options.origin, err);
     }
     SR_TRY(sr_pin_begin(store, &staged->pin, err));
     staged->pinned = true;

@@ -86,8 +86,10 @@ def test_a_fence_is_undone_by_one_audited_command(deployment):
     unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
     assert standby.stop() == 0
     put(primary, b"person/1/after", b"1")
+    before = audited.now()
     start_isolated(primary, standby)
     mistake = promote(cluster, "--force")["cluster"]
+    during = audited.now()
     assert primary.wait_exit() == EXIT_SUPERSEDED
     cluster.strongroom("backup", "create", nodes=[standby])
     assert "may be running" in cluster.strongroom(*unfence, check=False).stderr
@@ -101,6 +103,9 @@ def test_a_fence_is_undone_by_one_audited_command(deployment):
     assert set(records(primary)) == {b"person/1/before", b"person/1/after"}
     [entry] = wait_for(lambda: audited.search(cluster, "--operation", "node.unfence"), "the audit entry")
     assert mistake in str(entry) and "the wrong region" in str(entry)
+    for moment in (before, during):  # only the successor has the entries of its time
+        found = cluster.strongroom("audit", "search", "--since", moment, "--until", moment, check=False)
+        assert ("may have dropped entries" in found.stderr) == (moment == during)
     wait_for(lambda: audited.search(cluster, "--operation", "cluster.dismiss"), "the replicated dismissal")
     cluster.strongroom("backup", "create")
     restored = deployment.restore("--to", deployment.path / "restored")
