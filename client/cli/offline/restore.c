@@ -137,8 +137,9 @@ static int fetch_newest_users(struct restore *restore)
     if (status == SR_OK && owner_id != 0 && owner_id != restore->plan->cluster_id &&
         sr_newest_users_add_holds(restore->plan, &restore->source.subjects, targets_of(restore),
                                   keys, &restore->newest_users, &cause) != SR_OK) {
-        output_warning("place the legal holds of cluster %016" PRIx64 " again: %s", owner_id,
-                       cause.text);
+        output_warning("place the legal holds of cluster %016" PRIx64
+                       " again, and repeat its revocations: %s",
+                       owner_id, cause.text);
     }
     if (restore->keeps_old_users) {
         sr_buf_wipe(&restore->newest_users.users);

@@ -12,6 +12,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental_format.h"
+#include "storage/state/auth/users_narrow.h"
 #include "storage/state/policy/retention_edit.h"
 
 _Static_assert(SR_SNAPSHOT_CHUNK_BYTES_MAX + 3 * SR_ARCHIVE_BLOCK_BYTES <= SR_ARCHIVE_GROUP_BYTES,
@@ -120,6 +121,11 @@ int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subjec
     SR_TRY(fetch(plan->newest, targets.list[0], &keys, &own, err));
     keys.recovery_private = source->key != NULL ? source->key : keys.recovery_private;
     SR_TRY(fetch(successor->newest, targets.list[0], &keys, &later, err));
+    SR_TRY(sr_users_narrow(sr_buf_bytes(&own.users), sr_buf_bytes(&later.users), &merged,
+                           &(struct sr_users_narrowed){0}, err));
+    sr_buf_wipe(&out->users);
+    sr_buf_append(&out->users, merged.data, merged.size);
+    sr_buf_wipe(&merged);
     struct sr_bytes policy = sr_retention_restore(
         sr_buf_bytes(&later.policy), sr_buf_bytes(&own.policy), true, INT64_MAX, &merged);
     sr_buf_wipe(&out->policy);

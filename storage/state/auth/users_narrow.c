@@ -5,8 +5,11 @@
  */
 #include "storage/state/auth/users_narrow.h"
 
+#include <string.h>
+
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "storage/state/auth/users.h"
 #include "storage/state/auth/users_command.h"
 
 static bool is_same(ProtobufCBinaryData a, ProtobufCBinaryData b)
@@ -67,6 +70,11 @@ static void narrow_role(Strongroom__Role *role, const Strongroom__Role *newest,
     }
 }
 
+static bool is_root(const char *name)
+{
+    return strcmp(name, SR_ROOT) == 0;
+}
+
 static void narrow_user(Strongroom__User *user, const Strongroom__User *newest,
                         struct sr_users_narrowed *count)
 {
@@ -74,18 +82,19 @@ static void narrow_user(Strongroom__User *user, const Strongroom__User *newest,
     for (size_t i = user->n_roles; i-- > 0;) {
         bool found = false;
         (void)sr_users_find_name(newest->roles, newest->n_roles, user->roles[i], &found);
-        if (!found) {
+        if (!found && !(is_root(user->name) && is_root(user->roles[i]))) {
             sr_users_remove(user->roles, user->n_roles--, i);
             count->grants++;
         }
     }
-    if (user->password_revision != newest->password_revision && user->hash[0] != 0) {
+    if ((user->password_revision != newest->password_revision || newest->hash[0] == 0) &&
+        user->hash[0] != 0) {
         user->hash = no_hash;
         count->passwords++;
     }
 }
 
-/* Both states have authentication enabled, so root keeps its user and its role. */
+/* Authentication needs root and its role, which @newest can lack if it is disabled there. */
 static void narrow_state(Strongroom__AuthState *state, const Strongroom__AuthState *newest,
                          struct sr_users_narrowed *count)
 {
@@ -94,6 +103,8 @@ static void narrow_state(Strongroom__AuthState *state, const Strongroom__AuthSta
         size_t at = sr_users_find(newest, state->users[i]->name, &found);
         if (found) {
             narrow_user(state->users[i], newest->users[at], count);
+        } else if (is_root(state->users[i]->name)) {
+            narrow_user(state->users[i], &(Strongroom__User)STRONGROOM__USER__INIT, count);
         } else {
             sr_users_remove(state->users, state->n_users--, i);
             count->users++;
@@ -103,7 +114,7 @@ static void narrow_state(Strongroom__AuthState *state, const Strongroom__AuthSta
         size_t at = sr_users_find_role(newest, state->roles[i]->name, &found);
         if (found) {
             narrow_role(state->roles[i], newest->roles[at], count);
-        } else { /* no user of @newest has it, so none of @state has it now */
+        } else if (!is_root(state->roles[i]->name)) { /* no user has it now */
             sr_users_remove(state->roles, state->n_roles--, i);
         }
     }
@@ -127,9 +138,9 @@ int sr_users_narrow(struct sr_bytes old, struct sr_bytes newest, struct sr_buf *
     if (state == NULL || later == NULL) {
         return sr_err_set(err, SR_CORRUPT, "auth state: malformed");
     }
-    if (later->epoch <= state->epoch || !later->enabled) {
+    if (newest.size == 0) {
         sr_buf_append(out, old.data, old.size);
-    } else if (!state->enabled) {
+    } else if (!state->enabled && later->enabled) {
         sr_buf_append(out, newest.data, newest.size);
     } else {
         narrow_state(state, later, ret);

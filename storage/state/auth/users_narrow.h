@@ -17,8 +17,8 @@ struct sr_users_narrowed {
 };
 
 /* Appends to @out a packed AuthState with only the access that both @old and @newest give. Both are
- * packed states of one cluster, or empty if it had none. A state with authentication disabled gives
- * all access. The result is @old if @newest is not newer. SR_CORRUPT. */
+ * packed states of one lineage. The result is @old if @newest is empty, and @newest if only that
+ * has authentication enabled. SR_CORRUPT. */
 int sr_users_narrow(struct sr_bytes old, struct sr_bytes newest, struct sr_buf *out,
                     struct sr_users_narrowed *ret, struct sr_err *err);
 

@@ -188,6 +188,28 @@ static void add_later_holds(Strongroom__V1__PolicyState *state,
     }
 }
 
+/* Merges both lists at the end of @ids, which has SR_REVOKED_MAX elements. If they do not fit, the
+ * oldest of @state are forgotten. */
+static void add_later_revocations(Strongroom__V1__PolicyState *state,
+                                  const Strongroom__V1__PolicyState *later, uint64_t *ids)
+{
+    size_t first = SR_REVOKED_MAX;
+    for (size_t i = later->n_revoked; first > 0 && i > 0; i--) {
+        ids[--first] = later->revoked[i - 1];
+    }
+    for (size_t i = state->n_revoked; first > 0 && i > 0; i--) {
+        size_t at = 0;
+        while (at < later->n_revoked && later->revoked[at] != state->revoked[i - 1]) {
+            at++;
+        }
+        if (at == later->n_revoked) {
+            ids[--first] = state->revoked[i - 1];
+        }
+    }
+    state->revoked = ids + first;
+    state->n_revoked = SR_REVOKED_MAX - first;
+}
+
 /* An action that @later lacks may have been canceled. */
 static void drop_ended_actions(Strongroom__V1__PolicyState *state,
                                const Strongroom__V1__PolicyState *later,
@@ -228,7 +250,9 @@ struct sr_bytes sr_retention_restore(struct sr_bytes newest, struct sr_bytes poi
             state.retained[state.n_retained++] = other->retained[i];
         }
     }
+    SR_AUTO_PTR(sr_free) uint64_t *revoked = sr_calloc(SR_REVOKED_MAX, sizeof(*revoked));
     if (keeps_point) {
+        add_later_revocations(&state, later, revoked);
         add_later_holds(&state, later);
         drop_ended_actions(&state, later, pending);
     }

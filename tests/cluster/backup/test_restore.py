@@ -339,10 +339,10 @@ def test_changes_of_users_after_the_full_backup_are_restored(tmp_path):
         cluster.etcdctl("user", "add", "current", "--no-password")
         write(cluster, 2, 1)
         deployment.wait_backed_up()
-        for options, user in (((), "current"), (("--at", str(before)), "former")):
+        for options, users in (((), ["current"]), (("--at", str(before)), []), (("--at", str(before), "--old-users"), ["former"])):
             assert restore_new_cluster(deployment, *options).returncode == 0
             deployment.start()
-            assert cluster.etcdctl("user", "list").stdout.split() == [user]
+            assert cluster.etcdctl("user", "list").stdout.split() == users
 
 
 def access(cluster):
