@@ -43,7 +43,7 @@ struct sr_plan_exclusion {
 
 /* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. */
 struct sr_restore_options {
-    uint64_t cluster_id;          /* which cluster; 0: the owner, or the successor of all others */
+    uint64_t cluster_id;          /* which cluster; 0: the only one, or the owner */
     const struct sr_owner *owner; /* of the target; NULL: unknown */
     const char *signed_by;        /* fingerprint of the required signer; manifests of others are
                                    * skipped */

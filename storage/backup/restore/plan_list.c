@@ -189,24 +189,14 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
     return is_earlier;
 }
 
-/* Finds the cluster that has succeeded all others through promotions; NULL: there is none. Only a
- * promotion continues a key rotation chain under another cluster ID, and it raises the revision. If
- * @owner is set, no other cluster qualifies. */
-static const struct sr_plan_cluster *find_successor(const struct sr_planner *planner,
-                                                    const struct sr_plan_cluster *owner)
+/* Notes the earlier signers if @last, which has a full backup, has succeeded all other clusters.
+ * Only a promotion continues a key rotation chain under another cluster ID. */
+static void note_predecessors(const struct sr_planner *planner, const struct sr_plan_cluster *last)
 {
     struct sr_plan *plan = planner->plan;
-    const struct sr_plan_cluster *last = &plan->clusters[0];
     char fingerprints[SR_PLAN_CLUSTERS_MAX][SR_FINGERPRINT_CHARS + 1];
-    for (size_t i = 1; i < plan->cluster_count; i++) {
-        last =
-            plan->clusters[i].newest_revision > last->newest_revision ? &plan->clusters[i] : last;
-    }
-    struct sr_manifest *newest =
-        last->full_backups > 0 && plan->cluster_count < SR_PLAN_CLUSTERS_MAX
-            ? read_manifest(planner, end_of(planner, last) - 1)
-            : NULL;
-    bool is_successor = newest != NULL && (owner == NULL || owner == last);
+    struct sr_manifest *newest = read_manifest(planner, end_of(planner, last) - 1);
+    bool is_successor = newest != NULL && plan->cluster_count < SR_PLAN_CLUSTERS_MAX;
     for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
         is_successor = &plan->clusters[i] == last ||
                        precedes(planner, &plan->clusters[i], newest, fingerprints[i]);
@@ -221,7 +211,6 @@ static const struct sr_plan_cluster *find_successor(const struct sr_planner *pla
                 last->id, plan->clusters[i].id, fingerprints[i]);
         }
     }
-    return is_successor ? last : NULL;
 }
 
 /* Returns the owner of the target, if it has a full backup there. */
@@ -273,14 +262,16 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     if (plan->cluster_count == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups", title);
     }
-    const struct sr_plan_cluster *owner = find_owner(planner);
-    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_successor(planner, owner);
-    *ret = *ret != NULL ? *ret : owner;
+    /* Revisions and signers do not show which cluster was used last: a promotion can be undone. */
+    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_owner(planner);
     if (*ret == NULL) {
         return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
                           plan->cluster_count);
     }
     plan->cluster_id = (*ret)->id;
+    if (plan->cluster_count > 1) {
+        note_predecessors(planner, *ret);
+    }
     note_owner(planner);
     return SR_OK;
 }

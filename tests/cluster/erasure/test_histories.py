@@ -48,6 +48,15 @@ def fail_over(regions):
     regions.cluster.strongroom("backup", "create")
 
 
+def undo_promotion(cluster, primary, standby):
+    standby.kill()
+    cluster.nodes = [primary]
+    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
+    wait_for(lambda: cluster.strongroom(*unfence, check=False).returncode == 0, "the heartbeat to time out")
+    primary.start()
+    wait_for(lambda: "a promotion is undone" in primary.log(), "the dismissal")
+
+
 def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_other_cluster(regions):
     cluster, (primary, standby) = regions.cluster, regions.nodes
     clock = status(primary).state.clock_id
@@ -55,16 +64,28 @@ def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_othe
     holders = record_wipes(cluster)
     purge = "purge", "later", "--reason", "misfiled", "--json"
     abandoned = json.loads(cluster.strongroom(*purge).stdout)["pending_id"]
-    standby.kill()
-    cluster.nodes = [primary]
-    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
-    wait_for(lambda: cluster.strongroom(*unfence, check=False).returncode == 0, "the heartbeat to time out")
-    primary.start()
-    wait_for(lambda: "a promotion is undone" in primary.log(), "the dismissal")
+    undo_promotion(cluster, primary, standby)
     assert status(primary).state.clock_id > clock
     assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] > abandoned
     assert holders == [("cluster", ""), ("member", primary.name)]
     assert record_wipes(cluster) == [("cluster", "")]
+
+
+def test_verify_and_restore_do_not_select_an_undone_promotion(regions):
+    cluster, (primary, standby) = regions.cluster, regions.nodes
+    fail_over(regions)
+    undo_promotion(cluster, primary, standby)
+    put(primary, b"after", b"")
+    regions.wait_backed_up()
+    primary.kill()
+    tested = cluster.strongroom("backup", "test", "--from", regions.url, "--recovery-key", regions.key, "--work", regions.path)
+    assert f"of cluster {primary.stored_cluster_id()}" in tested.stdout
+    max((regions.target / primary.stored_cluster_id()).glob("full/*.sra")).write_bytes(b"corrupt")
+    verified = cluster.strongroom("backup", "verify", "--from", regions.url, check=False)
+    assert verified.returncode == 1 and "VERIFICATION FAILED" in verified.stderr
+    shutil.rmtree(regions.target / "owner")
+    shutil.rmtree(primary.data_dir)
+    assert "--cluster ID is required" in regions.restore().stderr
 
 
 @pytest.mark.parametrize("loses_erasure", [False, True])
