@@ -86,8 +86,7 @@ static void check_earlier_keys(struct report *report)
             report_add_finding(
                 report, REPORT_NOTE,
                 "The recovery keys have changed. The earlier keys still decrypt what was stored at "
-                "%s "
-                "before, as could a future quantum computer unless they were hybrid.",
+                "%s before, as could a future quantum computer unless they were hybrid.",
                 chain->target);
         }
     }

@@ -148,7 +148,7 @@ static int unfence(struct command_context *ctx)
 const struct command unfence_commands[] = {
     COMMAND("node unfence", "", unfence, "let a node serve again after a mistaken fencing",
             "Makes this machine's stopped node ignore the promotion or adoption that fenced it. "
-            "Stop the new "
-            "cluster for good first; its writes are lost. Run it as root or as the node's user.",
+            "Stop the new cluster for good first; its writes are lost. Run it as root or as the "
+            "node's user.",
             OPTIONS(OPTION("--reason TEXT", "why, for the audit log")), config_options),
     {0}};

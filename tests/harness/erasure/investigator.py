@@ -12,7 +12,6 @@ import itertools
 import struct
 import subprocess
 import tempfile
-import subprocess
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
