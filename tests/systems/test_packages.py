@@ -413,7 +413,7 @@ def test_remove_and_purge_keep_records_and_key(site):
 
 def test_a_new_cluster_from_the_tarball(site):
     """Replaces the packages, and installs with --no-start, as the disaster runbook does."""
-    as_service = "\n".join(line for line in commands_in("packages") if line.startswith(("ln ", "useradd ", "install ", "cp ")))
+    as_service = re.search(r"^    ln -s .*?\n\n", (ROOT / "docs/operations/packages.md").read_text(), re.M | re.S)[0]
     site.operator.run("rm -r records\n" + re.search("strongroom cluster init .*", blocks("install")[0])[0])
     for node in site.nodes:
         sh(f"tar -xf dist/strongroom-*-linux-x86_64.tar.gz -C {node.root}/opt")
