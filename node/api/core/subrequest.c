@@ -46,9 +46,14 @@ static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
     }
 }
 
+/* Runs on each wakeup, so it must not post another. */
 static void poll_transfer(struct sr_api *api, struct api_stream *stream)
 {
-    tick(api, stream, 0);
+    struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
+    (void)api;
+    if (subrequest->wants_tick) {
+        subrequest->step(subrequest);
+    }
 }
 
 void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,

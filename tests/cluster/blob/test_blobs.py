@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import http.client
 import json
+import pathlib
 import random
 import shutil
 import subprocess
@@ -106,6 +107,23 @@ def test_http(web):
     subprocess.run([*curl, "-T-"], input=DATA, check=True)
     assert subprocess.run([*curl, "-T-", "-H", "Content-Length: 9"], input=b"short", check=False).returncode != 0
     assert subprocess.check_output(curl) == DATA
+
+
+def test_a_waiting_transfer_lets_its_event_loop_sleep(web):
+    def all_sleep():
+        threads = [path.read_text() for path in pathlib.Path(f"/proc/{web.node.process.pid}/task").glob("*/stat")]
+        return {stat.split()[2] for stat in threads if "(sr-client-loop)" in stat} == {"S"}
+
+    with web.connect() as connection:
+        before = web.node.cluster.revision()
+        connection.putrequest("PUT", "/v3/blobs/a")
+        connection.putheader("Content-Length", MIB + 1)
+        connection.endheaders(bytes(MIB))
+        wait_for(lambda: web.node.cluster.revision() >= before + 2, "the upload and its first chunk")
+        for _ in range(20):
+            wait_for(all_sleep, "the event loops to sleep")
+        connection.send(b"x")
+        assert connection.getresponse().status == 200
 
 
 def test_a_put_with_unclear_framing_keeps_the_blob(web):
