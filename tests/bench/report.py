@@ -179,7 +179,6 @@ def write(results, root):
         text = "\n".join(summary(records, peer) for peer in PEERS)
         page.with_name("benchmarks-records.svg").write_text(chart(records))
         replace(page, "records", f"{image}(benchmarks-records.svg)\n\n{text}\n\n{table(records, PEERS)}\n")
-        replace(root / "README.md", "records", f"{image}(docs/benchmarks-records.svg)\n\n{text}\n")
     elif records:
         print("keeping the figures for records, which need each row on both peers", file=sys.stderr)
     if scale:
