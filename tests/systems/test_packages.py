@@ -301,6 +301,7 @@ def test_from_etcd_and_back(spares, request):
     node = spares[0]
     request.addfinalizer(lambda: node.run("systemctl stop etcd back || true"))
     node.run(f"sed -i '/^auth:/,/password_min_classes/d' {POLICY}")  # the etcd has no users
+    node.run(f"sed -i '/- name: .n[23]/,+4d' {CONFIG}")  # they run in another cluster
     node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
     save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
     own = {"STRONGROOM_ENDPOINTS": "n4.example:2379"}
@@ -414,7 +415,8 @@ def test_remove_and_purge_keep_records_and_key(site):
 def test_a_new_cluster_from_the_tarball(site):
     """Replaces the packages, and installs with --no-start, as the disaster runbook does."""
     as_service = re.search(r"^    ln -s .*?\n\n", (ROOT / "docs/operations/packages.md").read_text(), re.M | re.S)[0]
-    site.operator.run("rm -r records\n" + re.search("strongroom cluster init .*", blocks("install")[0])[0])
+    site.operator.run("apt-get install -y /opt/strongroom_*.deb; rm -r records\n" +
+                      re.search("strongroom cluster init .*", blocks("install")[0])[0])
     for node in site.nodes:
         sh(f"tar -xf dist/strongroom-*-linux-x86_64.tar.gz -C {node.root}/opt")
         node.run(f"""apt-get purge -y --autoremove strongroom; userdel strongroom
