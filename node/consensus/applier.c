@@ -20,6 +20,7 @@
 #include "base/thread.h"
 #include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
 
@@ -154,7 +155,13 @@ static int apply_entry(struct sr_applier *applier, const struct entry *entry, st
         .term = entry->term, .type = entry->type, .data = {entry->data, entry->size}};
     const struct sr_counter *skipped = &sr_store_metrics(store)->apply_skipped;
     uint64_t before = sr_counter_read(skipped);
+    uint64_t epoch = sr_store_membership_epoch(store);
     int status = sr_entry_apply(store, entry->index, &as_logged, &sink, err);
+    if (status == SR_OK && sr_store_membership_epoch(store) != epoch) {
+        /* A standby that restarts without a leader cannot replay its log, so a promotion uses the
+         * flushed membership. */
+        sr_applier_flush(applier, entry->index);
+    }
     if (sr_counter_read(skipped) != before) {
         sr_log(SR_LOG_ERROR, "applier", "skipped an invalid command in the Raft log", "index=%llu",
                (unsigned long long)entry->index);

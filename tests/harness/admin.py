@@ -12,6 +12,12 @@ def metric(node, name):
                if line.startswith(f"strongroom_{name} "))
 
 
+def wait_durable(node):
+    """Waits until the node has flushed what it has applied. After a crash, it has only that until there is a leader."""
+    applied = metric(node, "applied_index")
+    wait_for(lambda: metric(node, "durable_index") >= applied, f"{node.name} to flush its state")
+
+
 def wait_unready(node, *texts):
     """Waits until /readyz reports a reason that contains all texts. The node must never become ready."""
     def reports():

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness.admin import metric
+from harness.admin import wait_durable
 from harness.cluster import wait_for
 from harness.command import cli_json
 from harness.faults.inject import pause
@@ -36,9 +36,7 @@ def test_a_member_without_its_data_cannot_help_elect_a_leader(cluster, holder_re
     cluster.put("before", "1")
     cluster.wait_caught_up()
     for node in cluster.nodes:
-        applied = metric(node, "applied_index")
-        wait_for(lambda node=node, applied=applied:
-                 metric(node, "durable_index") >= applied, "the membership to be durable")
+        wait_durable(node)
     holder = cluster.wait_leader()
     lost, away = cluster.followers()
     away.kill()

@@ -11,6 +11,7 @@ import pytest
 
 from attack.member import forward, frame, message, rejected_count, speak_as
 from harness import members, messages
+from harness.admin import wait_durable
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.erasure.cluster import put, records
 from harness.failover import (DECISION, EXIT_SUPERSEDED, PROPOSAL, call, export_lost, lose, new_decision, promote,
@@ -64,7 +65,7 @@ def test_other_runs_finish_the_decision_while_its_source_restarts(cluster):
 @pytest.mark.parametrize("cluster", [1], indirect=True)
 def test_a_run_waits_for_endpoints_that_are_all_restarting(cluster):
     [standby] = cluster.secondary
-    replicate(cluster)
+    wait_durable(standby)
     lose(cluster.nodes)
     host, port = standby.endpoint.removeprefix("https://").split(":")
     with concurrent.futures.ThreadPoolExecutor() as pool:

@@ -10,6 +10,7 @@
 #include "node/consensus/applier.h"
 #include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
 #include "tests/unit/clock.h"
@@ -28,7 +29,8 @@ struct sr_store {
     uint64_t space;          /* entries that fit before it is full */
     int flush_status;        /* what flushes return */
     uint64_t fail_apply_at;
-    uint64_t origin; /* whose command each entry carries */
+    bool changes_membership; /* with each entry */
+    uint64_t origin;         /* whose command each entry carries */
     struct sr_store_metrics metrics;
     uint64_t to_compact; /* events */
     unsigned paced_batches;
@@ -116,6 +118,11 @@ uint64_t sr_store_applied_index(const struct sr_store *store)
 uint64_t sr_store_durable_index(const struct sr_store *store)
 {
     return read_index(store, &store->durable);
+}
+
+uint64_t sr_store_membership_epoch(const struct sr_store *store)
+{
+    return store->changes_membership ? sr_store_applied_index(store) : 0;
 }
 
 void sr_store_notify(struct sr_store *store)
@@ -322,6 +329,18 @@ static void a_requested_flush_runs_at_once(void **state)
     sr_applier_stop(fixture->applier);
 }
 
+static void a_membership_change_is_flushed_at_once(void **state)
+{
+    struct fixture *fixture = *state;
+    test_clock_stop();
+    fixture->store.changes_membership = true;
+    for (uint64_t index = 1; index <= 3; index++) {
+        post(fixture, index, index);
+        WAIT_UNTIL(is_durable(&fixture->store, index));
+    }
+    sr_applier_stop(fixture->applier);
+}
+
 static void outcomes_of_other_nodes_are_not_delivered(void **state)
 {
     struct fixture *fixture = *state;
@@ -476,6 +495,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_requested_flush_runs_at_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_membership_change_is_flushed_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(entries_are_applied_in_order_and_results_delivered, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(outcomes_of_other_nodes_are_not_delivered, set_up,
