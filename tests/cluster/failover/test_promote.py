@@ -12,6 +12,7 @@ import grpc
 import pytest
 
 from harness import messages
+from harness.admin import wait_durable
 from harness.audit import cluster as audit
 from harness.backup.recover import RecoverySource, move, recover
 from harness.cluster import Cluster, wait_for
@@ -70,6 +71,8 @@ def test_failover_fencing_and_rebuilding(make):
     lease = cli_json(cluster, "lease", "grant", "3600")[0]["lease"]
     cluster.strongroom("put", "leased", "1", "--lease", lease)
     replicate(cluster)
+    for node in (s2, s3):
+        wait_durable(node)
     s1.stop()  # so that s2 is the most advanced
     s3.kill()
     put(cluster.leader(), b"a", b"2")
