@@ -87,6 +87,18 @@ static bool is_in_memory(const struct sr_core *core, uint64_t match)
     return sr_core_term_of(core, match == 0 ? 1 : match) != 0;
 }
 
+/* The follower ignores a notification for an entry that was in flight and has arrived. So if its
+ * log reaches that entry, this tries to continue from its end. A conflict there leads to another
+ * notification. */
+static void repeat_notification(struct sr_core *core, struct sr_core_peer *peer)
+{
+    send_snapshot_needed(core, peer);
+    if (peer->hint >= peer->retention.needs) {
+        peer->catch_up.state = SR_CATCH_UP_WANTED;
+        peer->catch_up.next = peer->hint + 1;
+    }
+}
+
 static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
 {
     raft_index match = 0;
@@ -99,7 +111,7 @@ static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
     }
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT &&
         core->now_ms - peer->retention.notified_ms >= NOTIFY_INTERVAL_MS) {
-        send_snapshot_needed(core, peer);
+        repeat_notification(core, peer);
     }
     abort_if_over_limit(core, peer);
 }

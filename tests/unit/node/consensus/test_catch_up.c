@@ -350,6 +350,28 @@ static void test_laggard_with_a_long_conflicting_tail_needs_a_snapshot(void **st
     sim_close(&sim);
 }
 
+/* A rejection has revealed the length of the follower's log, but its acknowledgments are late or
+ * lost. The leader asks it to fetch a snapshot for an entry that it has applied. */
+static void test_laggard_that_needs_no_snapshot_after_all_catches_up(void **state)
+{
+    (void)state;
+    begin(UINT64_MAX / 2);
+    size_t leader = sim_leader(&sim);
+    size_t follower = (leader + 1) % 3;
+    write_some(leader, 10);
+    sim_isolate(&sim, follower, true);
+    outrun(leader, follower, 300);
+    sim_heal(&sim);
+    assert_true(sim_run(&sim, 5000, is_fetching));
+    struct sr_core *core = sim.nodes[leader].core;
+    struct sr_core_peer *peer = sr_core_peer(core, follower + 1);
+    peer->catch_up.state = SR_CATCH_UP_SNAPSHOT;
+    peer->catch_up.snapshot_hint = peer->hint;
+    sr_core_retention_start(core, peer, 5);
+    assert_true(sim_run(&sim, 10000, sim_converged));
+    finish();
+}
+
 /* Log retention by size. */
 static void test_log_is_kept_by_bytes(void **state)
 {
@@ -452,6 +474,7 @@ int main(void)
         cmocka_unit_test(test_laggard_catches_up_under_load),
         cmocka_unit_test(test_laggard_with_a_conflicting_tail),
         cmocka_unit_test(test_catch_up_survives_faults),
+        cmocka_unit_test(test_laggard_that_needs_no_snapshot_after_all_catches_up),
         cmocka_unit_test(test_laggard_beyond_the_log_is_notified_once),
         cmocka_unit_test(test_laggard_moves_on_while_the_log_is_read),
         cmocka_unit_test(test_forged_acknowledgment_does_not_keep_the_leader_reading),
