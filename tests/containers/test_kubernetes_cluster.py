@@ -86,16 +86,17 @@ def test_an_upgrade_restarts_no_pod_and_a_roll_fails_no_put(kube):
 
 
 def test_an_upgrade_and_a_rollback_apply_the_policy(kube):
-    def limit():
-        return json.loads(kube.run(f"{COMMAND} policy show --json"))["settings"]["client.max_txn_ops"]
+    def settings():
+        return json.loads(kube.run(f"{COMMAND} policy show --json"))["settings"]
 
-    kube.run(f"{UPGRADE} --set policy.client.max_txn_ops=1000")
-    assert limit() == "1000"
+    before = settings()
+    kube.run(f"{UPGRADE} --set 'policy.cluster.preferred_zones[0]=a'")  # neither direction weakens
+    assert settings() == {**before, "cluster.preferred_zones[0]": "a"}
     kube.run("helm rollback records")
-    assert limit() == "128"
+    assert settings() == before
 
     assert "from 128 to 4096" in kube.run_failing(f"{UPGRADE} --set policy.client.max_txn_ops=1")
-    assert "max_txn_ops" not in kube.run("kubectl get configmap records -o yaml")
+    assert "max_txn_ops: 4096" in kube.run("kubectl get configmap records -o yaml")
 
     assert "pending confirm" in kube.run(f"{UPGRADE} --set policy.auth.password_min_length=8 2>&1")
     assert "password_min_length: 12 -> 8" in kube.run(f"{COMMAND} pending list")
