@@ -268,6 +268,8 @@ def test_seal(site):
     unseal_all(site.nodes)
     enter(by_signal, site.nodes[1])
     unseal_all(site.nodes[1:2])
+    wait_for(lambda: "healthy" in enter("strongroom status || true", site.nodes[0]).split(),
+             "an interrupted backup to be repeated")
 
 
 def test_commands_for_alerts(site):
