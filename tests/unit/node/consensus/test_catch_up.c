@@ -351,7 +351,7 @@ static void test_laggard_with_a_long_conflicting_tail_needs_a_snapshot(void **st
 }
 
 /* A rejection has revealed the length of the follower's log, but its acknowledgments are late or
- * lost. The leader asks it to fetch a snapshot for an entry that it has applied. */
+ * lost. The leader sends it SnapshotNeeded for an entry that it has applied. */
 static void test_laggard_that_needs_no_snapshot_after_all_catches_up(void **state)
 {
     (void)state;
