@@ -177,6 +177,8 @@ tour() {
     want_port_base=${want_port_base:-23890}
     # shellcheck disable=SC2034 # start_cluster reads it
     want_standbys=3
+    # shellcheck disable=SC2034 # deploy/script.bash reads it
+    remedy="run the tour again, and report this if it recurs"
     trap end_tour EXIT
     trap 'exit 130' INT TERM HUP
     start_cluster

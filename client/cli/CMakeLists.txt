@@ -9,7 +9,7 @@ add_executable(strongroom
     backup/verify.c
     cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
     cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c cluster/survey.c cluster/switchover.c
-    cluster/record_policy.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
+    cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     encryption/issued.c encryption/renew.c
@@ -23,7 +23,7 @@ add_executable(strongroom
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
     offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/rotate_key.c offline/unfence.c offline/unseal.c
-    policy/dictionary.c policy/pending.c policy/policy.c
+    policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c

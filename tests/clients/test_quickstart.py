@@ -5,9 +5,11 @@ import json
 import os
 import pathlib
 import re
+import shlex
+import sys
 import urllib.request
 
-from harness.cluster import ROOT, is_free, wait_for
+from harness.cluster import ROOT, STRONGROOM, is_free, wait_for
 from harness.dev_node import run
 from harness.quickstart import location  # noqa: F401
 from harness.quickstart import QUICKSTART
@@ -29,6 +31,9 @@ def test_up_runs_the_whole_product(location):
     printed = run("bash", "-ec", commands, env={"STRONGROOM_USER": "of-another-cluster"}).stdout
     for part in ("penicillin", "authentication is on", "person/*/", "read person/4711/allergies"):
         assert part in printed
+    # It has the policy of `cluster init`.
+    default = run(STRONGROOM, "policy", "generate", "--subjects=person/*/", "--audit-reads=person/").stdout
+    assert (directory / "policy.yaml").read_text().startswith(default) and "8y" in default
 
     assert "choose another --dir" in run(QUICKSTART, "tour", *options, code=1).stderr
     os.kill(int((directory / "n2/pid").read_text().split()[0]), 9)
@@ -58,6 +63,36 @@ def test_a_node_that_exits_is_reported(location, tmp_path):
     (tmp_path / "setsid").symlink_to("/bin/false")
     failed = run(QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
     assert "n1 has exited" in failed.stderr
+
+
+def test_an_admin_port_that_resets_connections_is_polled_again(location, tmp_path):
+    """A starting node reopens its admin port. Here `setsid` resets one connection before it runs the node, and the
+    script's printf writes to that connection until it gets SIGPIPE."""
+    _, base, options = location
+    (tmp_path / "reset.py").write_text(f"""if True:
+        import os, socket, sys
+        with socket.create_server(("127.0.0.1", {base + 2})) as listener:
+            connection = listener.accept()[0]
+            connection.recv(1)
+            open({str(tmp_path / "done")!r}, "w").close()
+        connection.close()
+        os.execv(sys.argv[1], sys.argv[1:])""")
+    (tmp_path / "setsid").write_text(f'#!/bin/sh\nexec {sys.executable} {shlex.quote(str(tmp_path / "reset.py"))} "$@"')
+    (tmp_path / "setsid").chmod(0o755)
+    (tmp_path / "environment").write_text("""printf() {
+        [[ $1 != GET* || -e ${BASH_ENV%/*}/done ]] || while builtin printf x; do :; done
+        builtin printf "$@"
+    }""")
+    run(QUICKSTART, "--plain", "--nodes", "1", *options,
+        env={"PATH": f"{tmp_path}:{os.environ['PATH']}", "BASH_ENV": str(tmp_path / "environment")})
+
+
+def test_a_command_that_fails_silently_is_named(location, tmp_path):
+    _, _, options = location
+    (tmp_path / "mv").symlink_to("/bin/false")
+    failed = run(QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    assert re.search(r"^quickstart: stopped at line \d+ of quickstart: `mv .*` exited with code 1; run it again", failed.stderr)
+    run(QUICKSTART, "--plain", "--nodes", "1", *options)
 
 
 def test_the_tour_passes_its_checks_and_leaves_nothing(location):

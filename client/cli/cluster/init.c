@@ -150,21 +150,17 @@ static void prompt_missing(struct plan *plan)
 
 static int read_plan(const struct command_context *ctx, struct plan *plan)
 {
-    *plan = (struct plan){
-        .name = option_text(ctx, "--name", ""),
-        .out = option_text(ctx, "--out", NULL),
-        .no_hybrid = option_is_set(ctx, "--no-hybrid"),
-        .ipv6 = option_is_set(ctx, "--ipv6"),
-        .service = option_text(ctx, "--service", NULL),
-        .backup = option_text(ctx, "--backup", NULL),
-        .region = option_text(ctx, "--region", NULL),
-        .endpoint = option_text(ctx, "--endpoint", NULL),
-        .credentials = option_text(ctx, "--credentials", NULL),
-        .ca_certificate = option_text(ctx, "--ca-cert", NULL),
-        .ca_key = option_text(ctx, "--ca-key", NULL),
-        .policy.audit = true,
-        .policy.audit_retention_ms = (uint64_t)option_number(ctx, "--audit-days", 0) * SR_DAY_MS,
-        .policy.history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * SR_DAY_MS};
+    *plan = (struct plan){.name = option_text(ctx, "--name", ""),
+                          .out = option_text(ctx, "--out", NULL),
+                          .no_hybrid = option_is_set(ctx, "--no-hybrid"),
+                          .ipv6 = option_is_set(ctx, "--ipv6"),
+                          .service = option_text(ctx, "--service", NULL),
+                          .backup = option_text(ctx, "--backup", NULL),
+                          .region = option_text(ctx, "--region", NULL),
+                          .endpoint = option_text(ctx, "--endpoint", NULL),
+                          .credentials = option_text(ctx, "--credentials", NULL),
+                          .ca_certificate = option_text(ctx, "--ca-cert", NULL),
+                          .ca_key = option_text(ctx, "--ca-key", NULL)};
     const char *node = NULL;
     while ((node = option_at(ctx, "--node", plan->count)) != NULL) {
         const char *error = add_node(plan, node, false);
@@ -182,17 +178,7 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
     if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
         return command_usage(ctx, "--region, --endpoint, and --credentials require --backup");
     }
-    if (option_is_set(ctx, "--subjects")) {
-        plan->policy.retention_ms =
-            (uint64_t)option_number(ctx, "--retention-years", RETENTION_YEARS_DEFAULT) * SR_YEAR_MS;
-    } else if (option_is_set(ctx, "--retention-years")) {
-        return command_usage(ctx, "--retention-years requires --subjects");
-    }
-    if (plan->policy.audit_retention_ms == 0 && plan->policy.retention_ms > 6 * SR_YEAR_MS) {
-        plan->policy.audit_retention_ms =
-            plan->policy.retention_ms; /* it has the authors of versions */
-    }
-    return record_policy_parse(ctx, &plan->policy);
+    return default_policy_parse(ctx, true, &plan->policy);
 }
 
 /* Call after all voters were added. */
@@ -277,17 +263,7 @@ const struct command init_commands[] = {
                 OPTION("--credentials FILE",
                        "a file like ~/.aws/credentials; each node gets its default profile"),
                 KEYGEN_NO_HYBRID_OPTION,
-                OPTION("--audit-days N",
-                       "keep audit entries for N days (default: as --retention-years, but at least "
-                       "six years)",
-                       .min = 1, .max = 36500),
-                OPTION("--history-days N", "keep old revisions for N days, up to 365 (default: 30)",
-                       .min = 1, .max = 365),
-                OPTION("--retention-years N",
-                       "keep every version of the subjects, which are due for erasure N years "
-                       "after their last write (default: 8); 0 compacts them like other keys",
-                       .max = 100),
                 OPTION("--ca-cert FILE", "issue the certificates with this existing CA"),
                 OPTION("--ca-key FILE", "the private key of that CA, which is not copied")),
-        policy_options),
+        policy_options, retention_options),
     {0}};

@@ -154,12 +154,10 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
         return succeeded(-1, POLICY, err);
     }
     fputs("# The cluster reads this once, at the bootstrap. Change it with `strongroom policy "
-          "apply`.\n"
-          "cluster:\n  administrators: [root, officer]\n"
-          "auth:\n  required: true\n  password_min_length: " PASSWORD_LENGTH
-          "\n  password_min_classes: " PASSWORD_CLASSES "\n",
+          "apply`.\n",
           out);
-    record_policy_print(&plan->policy, out);
+    default_policy_print_access(out);
+    default_policy_print_records(&plan->policy, out);
     if (plan->backup != NULL && !print_backup(plan, out, err)) {
         (void)fclose(out);
         return false;

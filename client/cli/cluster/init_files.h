@@ -10,14 +10,12 @@
 
 #include "base/err.h"
 #include "client/cli/cluster/machine.h"
-#include "client/cli/cluster/record_policy.h"
+#include "client/cli/policy/default_policy.h"
 
-#define VOTERS_MAX       5
-#define STANDBYS_MAX     3
-#define PASSWORD_LENGTH  "12"
-#define PASSWORD_CLASSES "3"
-#define JOIN_TOKEN_FILE  "join.token"
-#define PAGE_PORT        "2382" /* of admin.loopback_listen */
+#define VOTERS_MAX      5
+#define STANDBYS_MAX    3
+#define JOIN_TOKEN_FILE "join.token"
+#define PAGE_PORT       "2382" /* of admin.loopback_listen */
 
 struct plan {
     const char *name, *out;
@@ -31,7 +29,7 @@ struct plan {
     const char *service;                                  /* a DNS name for all nodes, or NULL */
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
     const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
-    struct record_policy policy;
+    struct default_policy policy;
 };
 
 /* Creates the directory `out` of @plan, changes into it, and fills it. Removes it on failure. */

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/duration.h"
 #include "client/cli/core/command.h"
 #include "client/cli/lock/child.h"
 #include "client/cli/maintenance/dev_node.h"
@@ -46,17 +45,14 @@ static int read_settings(const struct command_context *ctx, struct dev *dev)
     dev->settings = (struct dev_settings){
         .port = (int)option_number(ctx, "--port",
                                    dev->command != NULL ? DEV_PORT_FREE : DEV_PORT_DEFAULT),
-        .authenticates = option_is_set(ctx, "--user"),
-        .policy.retention_ms =
-            option_is_set(ctx, "--subjects") ? RETENTION_YEARS_DEFAULT * SR_YEAR_MS : 0,
-        .policy.audit = option_is_set(ctx, "--audit")};
+        .authenticates = option_is_set(ctx, "--user")};
     while ((user = option_at(ctx, "--user", dev->users.count)) != NULL) {
         const char *error = dev_users_add(&dev->users, user);
         if (error != NULL) {
             return command_usage(ctx, "--user: %s", error);
         }
     }
-    return record_policy_parse(ctx, &dev->settings.policy);
+    return default_policy_parse(ctx, option_is_set(ctx, "--audit"), &dev->settings.policy);
 }
 
 static void block_signals(struct dev *dev)

@@ -213,7 +213,7 @@ static int write_policy(const struct dev_node *node, struct sr_err *err)
     if (file == NULL) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
-    record_policy_print(&node->settings->policy, file);
+    default_policy_print_records(&node->settings->policy, file);
     fputs(node->settings->authenticates ? "auth: {required: true}\n" : "", file);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
@@ -350,7 +350,7 @@ struct strongroom *dev_node_connect(const struct dev_node *node)
 /* Each attempt uses a new client, because an old one would back off from the closed port. */
 bool dev_node_is_ready(const struct dev_node *node)
 {
-    const struct record_policy *policy = &node->settings->policy;
+    const struct default_policy *policy = &node->settings->policy;
     struct strongroom *client = dev_node_connect(node);
     bool is_ready = client != NULL &&
                     call_and_check(client, "/strongroom.v1.Cluster/MemberStatus", reports_ready) &&

@@ -11,7 +11,7 @@
 #include <sys/types.h>
 
 #include "base/err.h"
-#include "client/cli/cluster/record_policy.h"
+#include "client/cli/policy/default_policy.h"
 #include "client/lib/strongroom.h"
 
 #define DEV_PATH_BYTES   (PATH_MAX + 80)
@@ -23,7 +23,7 @@ enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };
 struct dev_settings {
     int port; /* for clients */
     bool authenticates;
-    struct record_policy policy;
+    struct default_policy policy;
 };
 
 struct dev_node {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Validates the audit and erasure options, and prints them as YAML.
+ * Validates the options that adjust the policy of a new cluster, prints that policy as YAML, and
+ * implements `strongroom policy generate`.
  */
-#include "client/cli/cluster/record_policy.h"
+#include "client/cli/policy/default_policy.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -13,6 +14,9 @@
 #include "proto/limits.h"
 #include "proto/subject.h"
 
+#define RETENTION_YEARS_DEFAULT 8
+#define AUDIT_YEARS_MIN         6 /* the node's default of audit.retention */
+
 const struct command_option policy_options[] = {
     OPTION("--audit-reads PREFIX", "also audit reads of keys with this prefix; repeatable",
            .max_count = POLICY_LIST_MAX),
@@ -20,6 +24,18 @@ const struct command_option policy_options[] = {
            "give each matching prefix, such as 'person/*/', its own key, which `strongroom erase` "
            "destroys; repeatable",
            .max_count = POLICY_LIST_MAX),
+    {0}};
+
+const struct command_option retention_options[] = {
+    OPTION("--audit-days N",
+           "keep audit entries for N days (default: as --retention-years, but at least six years)",
+           .min = 1, .max = 36500),
+    OPTION("--history-days N", "keep old revisions for N days, up to 365 (default: 30)", .min = 1,
+           .max = 365),
+    OPTION("--retention-years N",
+           "keep every version of the subjects, which are due for erasure N years after their last "
+           "write (default: 8); 0 compacts them like other keys",
+           .max = 100),
     {0}};
 
 /* Checks each value. The node validates the lists in their entirety. */
@@ -44,9 +60,23 @@ static int parse_list(const struct command_context *ctx, const char *name, bool 
     return EXIT_DONE;
 }
 
-int record_policy_parse(const struct command_context *ctx, struct record_policy *policy)
+int default_policy_parse(const struct command_context *ctx, bool audit,
+                         struct default_policy *policy)
 {
-    policy->audit |= option_is_set(ctx, "--audit-reads");
+    *policy = (struct default_policy){
+        .audit = audit || option_is_set(ctx, "--audit-reads"),
+        .audit_retention_ms = (uint64_t)option_number(ctx, "--audit-days", 0) * SR_DAY_MS,
+        .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * SR_DAY_MS};
+    if (option_is_set(ctx, "--subjects")) {
+        policy->retention_ms =
+            (uint64_t)option_number(ctx, "--retention-years", RETENTION_YEARS_DEFAULT) * SR_YEAR_MS;
+    } else if (option_is_set(ctx, "--retention-years")) {
+        return command_usage(ctx, "--retention-years requires --subjects");
+    }
+    /* The audit log has the author of each version, so it is kept for as long as they are. */
+    if (policy->audit_retention_ms == 0 && policy->retention_ms > AUDIT_YEARS_MIN * SR_YEAR_MS) {
+        policy->audit_retention_ms = policy->retention_ms;
+    }
     int code = parse_list(ctx, "--audit-reads", false, &policy->reads);
     return code == EXIT_DONE ? parse_list(ctx, "--subjects", true, &policy->subjects) : code;
 }
@@ -62,7 +92,7 @@ static void print_list(const struct policy_list *list, FILE *out)
     json_decref(array);
 }
 
-static void print_storage(const struct record_policy *policy, FILE *out)
+static void print_storage(const struct default_policy *policy, FILE *out)
 {
     char duration[SR_DURATION_CHARS];
     fputs(policy->history_ms + policy->retention_ms > 0 ? "storage:\n" : "", out);
@@ -79,7 +109,18 @@ static void print_storage(const struct record_policy *policy, FILE *out)
     }
 }
 
-void record_policy_print(const struct record_policy *policy, FILE *out)
+void default_policy_print_access(FILE *out)
+{
+    fputs("cluster:\n"
+          "  administrators: [root, officer]\n"
+          "auth:\n"
+          "  required: true\n"
+          "  password_min_length: 12\n"
+          "  password_min_classes: 3\n",
+          out);
+}
+
+void default_policy_print_records(const struct default_policy *policy, FILE *out)
 {
     fprintf(out, "client:\n  max_request_bytes: %d\n  max_txn_ops: %d\n", SR_REQUEST_BYTES_CEILING,
             SR_TXN_OPS_CEILING);
@@ -97,3 +138,25 @@ void record_policy_print(const struct record_policy *policy, FILE *out)
     }
     print_storage(policy, out);
 }
+
+static int generate(struct command_context *ctx)
+{
+    struct default_policy policy;
+    if (output_is_json()) {
+        return command_usage(ctx, "a policy file is YAML: omit --json");
+    }
+    if (default_policy_parse(ctx, true, &policy) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    default_policy_print_access(stdout);
+    default_policy_print_records(&policy, stdout);
+    return EXIT_DONE;
+}
+
+const struct command default_policy_commands[] = {
+    COMMAND("policy generate", "", generate, "print the policy for a new cluster",
+            "Prints the policy that `strongroom cluster init` writes, without the section backup, "
+            "as a file for cluster.initial_policy. Use it if you set up a cluster in another way. "
+            "It needs no cluster.",
+            policy_options, retention_options),
+    {0}};

@@ -1,27 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The options that `cluster init` and `dev` share: audited read prefixes and subject patterns.
+ * The policy of a new cluster, and the options that adjust it.
+ *
+ * A key that a policy omits has etcd's behavior: no authentication, no audit log, and no retained
+ * history. A store for records needs more, and this file is the only place that defines what.
+ * `cluster init`, `dev`, and `policy generate`, which the quickstart runs, all print it from here.
  */
-#ifndef SR_CLIENT_CLI_CLUSTER_RECORD_POLICY_H
-#define SR_CLIENT_CLI_CLUSTER_RECORD_POLICY_H
+#ifndef SR_CLIENT_CLI_POLICY_DEFAULT_POLICY_H
+#define SR_CLIENT_CLI_POLICY_DEFAULT_POLICY_H
 
-#include "client/cli/core/command.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
+#include "client/cli/core/command.h"
+
 #define POLICY_LIST_MAX 64
 
+/* Which reads are audited, and which prefixes are subjects. */
 extern const struct command_option policy_options[];
+/* How long versions and audit entries are kept. A command without them gets their defaults. */
+extern const struct command_option retention_options[];
 
 struct policy_list {
     const char *items[POLICY_LIST_MAX]; /* borrowed from the command line */
     size_t count;
 };
 
-#define RETENTION_YEARS_DEFAULT 8
-
-struct record_policy {
+struct default_policy {
     bool audit;
     uint64_t audit_retention_ms; /* 0: the node's default */
     uint64_t retention_ms;       /* of the subjects' versions; 0: none */
@@ -29,10 +35,14 @@ struct record_policy {
     struct policy_list reads, subjects;
 };
 
-/* Reads policy_options into @policy. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE.
- */
-int record_policy_parse(const struct command_context *ctx, struct record_policy *policy);
-/* Prints the `client`, `audit`, and `erasure` sections of a policy. */
-void record_policy_print(const struct record_policy *policy, FILE *out);
+/* Fills @policy from the options. The audit log is enabled if @audit is set, or if any reads are
+ * audited. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
+int default_policy_parse(const struct command_context *ctx, bool audit,
+                         struct default_policy *policy);
+/* Prints the sections `cluster` and `auth` as YAML: two administrators, authentication, and rules
+ * for passwords. Only `dev` goes without them. */
+void default_policy_print_access(FILE *out);
+/* Prints the sections `client`, `audit`, `erasure`, and `storage` as YAML. */
+void default_policy_print_records(const struct default_policy *policy, FILE *out);
 
 #endif

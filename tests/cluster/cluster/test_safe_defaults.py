@@ -8,6 +8,7 @@ import re
 import urllib.request
 
 import pytest
+import yaml
 
 from harness.cluster import ROOT
 from harness.initialized import stack  # noqa: F401
@@ -46,6 +47,16 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     for path, part in (("", b"<title>"), ("status", b'"n2"'), ("history", b"[")):
         with urllib.request.urlopen(f"http://127.0.0.1:{cluster.page_ports[1]}/{path}") as page:
             assert part in page.read()
+
+
+def test_there_is_one_default_policy(stack):
+    """Helm cannot run `policy generate`, so the chart has a copy, which must not differ."""
+    options = ("--audit-reads=person/", "--subjects=person/*/", "--history-days=7")
+    Initialized(stack, *options)
+    assert yaml.safe_load(pathlib.Path("r/operator/policy.yaml").read_text()) == yaml.safe_load(run("policy", "generate", *options).stdout)
+    default = yaml.safe_load(run("policy", "generate").stdout)
+    assert default["audit"].pop("read_prefixes") == []
+    assert yaml.safe_load((ROOT / "deploy/kubernetes/chart/values.yaml").read_text())["policy"] == default
 
 
 @pytest.mark.parametrize("algorithm", ["rsa:2048", "ed25519"])
