@@ -5,10 +5,11 @@ set(STRONGROOM_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 option(STRONGROOM_CLIENT_ONLY "build only libstrongroom, which needs OpenSSL, nghttp2, and protobuf-c" OFF)
 option(BUILD_TESTING "build the tests" ON)
 option(STRONGROOM_FUZZ "build the fuzz targets (clang)" OFF)
+option(STRONGROOM_PRECOMPILE "precompile the headers that most files include" OFF)
 # Off by default, because newer compilers add warnings. tests/run enables it when CI is set.
 option(STRONGROOM_WERROR "treat warnings as errors" OFF)
 
-# Without a preset, build what the release preset builds.
+# Without a preset, the build is optimized, and has all debug information. So do the packages.
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "the build type" FORCE)
 endif()
@@ -81,15 +82,45 @@ if(STRONGROOM_FUZZ)
     target_compile_options(strongroom_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
+# Most of our files are short, so more than half of the compiler's time goes to parsing the same system headers
+# and generated headers again. Precompiling them also hides a missing #include, so only the release preset does.
+#
+# strongroom_precompile(NAME): defines the target NAME, which precompiles them with the options of the current
+# directory, for the later targets in and below it.
+function(strongroom_precompile name)
+    if(STRONGROOM_PRECOMPILE)
+        set(protos rpc strongroom policy auth backup peer cluster audit subjects archive users command)
+        list(TRANSFORM protos REPLACE ".+" "<proto/\\0.pb-c.h>")
+        file(CONFIGURE OUTPUT ${name}.c CONTENT "")
+        add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.c)
+        target_link_libraries(${name} PRIVATE strongroom_options sr_proto_generated)
+        target_precompile_headers(${name} PRIVATE <errno.h> <inttypes.h> <limits.h> <pthread.h> <stdatomic.h>
+            <stdio.h> <stdlib.h> <string.h> <sys/stat.h> <time.h> <unistd.h> ${protos})
+        set(precompiled_target ${name} PARENT_SCOPE)
+    endif()
+endfunction()
+
+# strongroom_use_precompiled(TARGET): compiles TARGET with the precompiled headers, if there are any.
+function(strongroom_use_precompiled target)
+    if(precompiled_target)
+        target_precompile_headers(${target} REUSE_FROM ${precompiled_target})
+        # The options must match, but CMake compiles programs with -fPIE.
+        target_compile_options(${target} PRIVATE -fPIC)
+        target_include_directories(${target} SYSTEM PRIVATE ${CMAKE_BINARY_DIR})
+    endif()
+endfunction()
+
 # strongroom_library(NAME SOURCES ... LINK ...): defines a static library of the project.
 function(strongroom_library name)
     cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
     target_link_libraries(${name} PUBLIC strongroom_options ${ARG_LINK})
+    strongroom_use_precompiled(${name})
 endfunction()
 
 add_subdirectory(base)
 add_subdirectory(proto)
+strongroom_precompile(precompiled)
 if(STRONGROOM_CLIENT_ONLY)
     add_subdirectory(client/lib)
     return()

@@ -19,6 +19,7 @@ add_library(sr_daemon OBJECT bootstrap.c clock_check.c main_loop.c crash.c main.
     member_checks.c restart_check.c services.c shutdown.c storage.c systemd.c tls.c)
 target_link_libraries(sr_daemon PUBLIC
     sr_seal sr_backup_manager sr_rotation sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
+strongroom_use_precompiled(sr_daemon)
 add_executable(strongroomd)
 target_link_libraries(strongroomd PRIVATE sr_daemon)
 include(GNUInstallDirs)

@@ -32,6 +32,7 @@ target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster sr_failover sr_owner_lookup
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl
     PkgConfig::libarchive PkgConfig::libcurl PkgConfig::libdw)
+strongroom_use_precompiled(strongroom)
 set_target_properties(strongroom PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/client)
 include(GNUInstallDirs)
 install(TARGETS strongroom)

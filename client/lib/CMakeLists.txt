@@ -7,6 +7,7 @@ add_library(strongroom_parts OBJECT
     probe.c api/range.c api/raw.c api/records.c replacement.c request_id.c result.c retry.c routing.c api/stream.c net/transport.c api/txn.c api/watch.c)
 set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
 target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})
+strongroom_use_precompiled(strongroom_parts)
 add_custom_command(OUTPUT whole.o
     COMMAND ${CMAKE_LINKER} -r --force-group-allocation -o whole.o $<TARGET_OBJECTS:strongroom_parts>
             $<TARGET_FILE:sr_proto> $<TARGET_FILE:sr_base> $<TARGET_FILE:sr_proto_generated>

@@ -15,6 +15,7 @@ add_library(simulation STATIC
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
 target_link_libraries(simulation PUBLIC sr_api sr_backup_manager sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)
+strongroom_use_precompiled(simulation)
 # The simulator replaces these functions (tests/wrap.h).
 foreach(function sr_clock_monotonic_ns sr_clock_wall_ms getrandom sr_view_open
         sr_store_revision sr_lease_find sr_leases_find_expired sr_lineage_file_write sr_origins_add
@@ -28,4 +29,7 @@ target_link_libraries(simulate PRIVATE simulation simulation_fakes)
 
 if(cmocka_FOUND)
     strongroom_test(simulation test_simulation.c simulation simulation_fakes REAL_CLOCK LABELS single-threaded)
+    # It is not a unit test, because it tests the simulator. tests/run has it as a suite of its own.
+    add_executable(test_planted_bugs EXCLUDE_FROM_ALL test_planted_bugs.c)
+    target_link_libraries(test_planted_bugs PRIVATE simulation simulation_fakes unit_environment PkgConfig::cmocka)
 endif()

@@ -21,6 +21,7 @@ function(strongroom_test name source)
     cmake_parse_arguments(ARG "REAL_CLOCK" "" "LABELS" ${ARGN})
     add_executable(test_${name} ${source})
     target_link_libraries(test_${name} PRIVATE ${ARG_UNPARSED_ARGUMENTS} unit_environment PkgConfig::cmocka)
+    strongroom_use_precompiled(test_${name})
     if(NOT ARG_REAL_CLOCK)
         target_link_libraries(test_${name} PRIVATE unit_clock)
     endif()
@@ -51,6 +52,7 @@ endfunction()
 
 # Optimizing the tests makes them compile seven times slower. The code under test is still optimized.
 add_compile_options(-O0)
+strongroom_precompile(precompiled_unit)
 
 add_subdirectory(base)
 add_subdirectory(proto)

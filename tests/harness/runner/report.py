@@ -2,10 +2,12 @@
 """Records the result of each suite of tests/run, and prints the summary of the run.
 
     report.py record LOGS SUITE EXIT_CODE SECONDS
+    report.py progress LOGS
     report.py summarize LOGS
 
 record reads SUITE.log in the directory LOGS, and the JUnit report SUITE.xml if there is one. It writes SUITE.results,
 and either SUITE.passed or SUITE.failed, which lists the tests to run again; an empty list means all.
+progress prints one line about the suites for which a file SUITE.running exists.
 """
 
 import collections
@@ -26,6 +28,9 @@ REASON_CHARACTERS = 160
 REASONS = (r"^SUMMARY: \w+Sanitizer.*", r"^\[  ERROR   \] --- .*(\n\[   LINE   \] .*)?", r"^\[   LINE   \] .*",
            r"^(critical|warning)  .*", r"^quickstart: .*",
            r"^.*\berror\b:.*", r"^\S+:\d+: .*", r"^.*\b(FAILED|failed|fatal)\b.*")
+
+# How ninja, CTest, and pytest show their progress in a log.
+PROGRESS = re.compile(r"^\[(\d+/\d+)\] |^ *(\d+/\d+) Test |\[ *(\d+%)\]", re.M)
 
 Result = collections.namedtuple("Result", "status name reason seconds")
 
@@ -110,6 +115,17 @@ def record(logs, suite, code, seconds):
         print(f"\n---- {result.name} ----", *output.splitlines()[-DETAIL_LINES:], sep="\n")
 
 
+def progress_of(log):
+    """Returns the name of a running suite, and how far it is if its log shows that."""
+    marks = PROGRESS.findall(log.read_text(errors="replace")) if log.exists() else []
+    return f"{log.stem} {''.join(marks[-1])}" if marks else log.stem
+
+
+def print_progress(logs):
+    suites = [progress_of(marker.with_suffix(".log")) for marker in sorted(logs.glob("*.running"))]
+    print("running:", ", ".join(suites) or "between two suites")
+
+
 def print_failures(logs, suites):
     failures = [(suite, result) for suite, results in suites.items() for result in results if result.status == "failed"]
     for suite, result in failures[:LISTED_MAX]:
@@ -141,5 +157,7 @@ def summarize(logs):
 if __name__ == "__main__":
     if sys.argv[1] == "record":
         record(pathlib.Path(sys.argv[2]), sys.argv[3], int(sys.argv[4]), int(sys.argv[5]))
+    elif sys.argv[1] == "progress":
+        print_progress(pathlib.Path(sys.argv[2]))
     else:
         sys.exit(summarize(pathlib.Path(sys.argv[2])))
