@@ -15,12 +15,17 @@ set -Eeuo pipefail
 remedy="fix the cause, and run it again"
 progress_interval_s=20
 
+has_broken_pipe=
+is_output_closed() { [ -n "$has_broken_pipe" ] && ! (echo) 2>/dev/null; }
+
 # explain_failure EXIT_CODE COMMAND PIPELINE_LENGTH: the ERR trap. COMMAND is the source text, so it has no value
 # of a variable, which could be a secret. Of a pipeline, Bash reports only the last command.
 explain_failure() {
     local what="\`${2%%$'\n'*}\`" outcome="exited with code $1"
     # The parent of a subshell decides whether its failure matters. After `set +e`, the script goes on.
     [[ $BASH_SUBSHELL -eq 0 && $- == *e* ]] || return 0
+    # As in `deploy/quickstart status | head -1`: the reader has what it wanted, and nothing is wrong.
+    ! is_output_closed || return 0
     [ "$1" -le 128 ] || outcome="was ended by SIG$(kill -l "$1" 2>/dev/null || echo "$1")"
     [ "$3" -le 1 ] || what="the pipeline that ends with $what"
     printf '%s: stopped at line %s of %s: %s %s; %s\n' "${0##*/}" "${BASH_LINENO[0]}" "${BASH_SOURCE[1]##*/}" \
@@ -30,7 +35,7 @@ trap 'explain_failure "$?" "$BASH_COMMAND" "${#PIPESTATUS[@]}"' ERR
 
 # With a handler, a write to a closed pipe or socket is an ordinary failure of that command. Ignoring the signal
 # would do the same, but every program that the script starts would inherit that.
-trap : PIPE
+trap 'has_broken_pipe=yes' PIPE
 
 # Runs the shell command $1 once per interval, until the standard input ends.
 repeat_until_end_of_input() {

@@ -8,8 +8,14 @@ add_library(strongroom_parts OBJECT
 set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
 target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})
 strongroom_use_precompiled(strongroom_parts)
+# With clang, CMake prefers lld, whose version 14 lacks --force-group-allocation.
+set(partial_linker ${CMAKE_LINKER})
+if(CMAKE_LINKER MATCHES "lld")
+    find_program(GNU_LD ld.bfd REQUIRED)
+    set(partial_linker ${GNU_LD})
+endif()
 add_custom_command(OUTPUT whole.o
-    COMMAND ${CMAKE_LINKER} -r --force-group-allocation -o whole.o $<TARGET_OBJECTS:strongroom_parts>
+    COMMAND ${partial_linker} -r --force-group-allocation -o whole.o $<TARGET_OBJECTS:strongroom_parts>
             $<TARGET_FILE:sr_proto> $<TARGET_FILE:sr_base> $<TARGET_FILE:sr_proto_generated>
     COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbol=strongroom_[a-z]* whole.o
     DEPENDS strongroom_parts $<TARGET_OBJECTS:strongroom_parts> sr_proto sr_base sr_proto_generated

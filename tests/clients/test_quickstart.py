@@ -91,7 +91,7 @@ def test_a_command_that_fails_silently_is_named(location, tmp_path):
     _, _, options = location
     (tmp_path / "mv").symlink_to("/bin/false")
     failed = run(QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
-    assert re.search(r"^quickstart: stopped at line \d+ of quickstart: `mv .*` exited with code 1; run it again", failed.stderr)
+    assert re.search(r"^quickstart: stopped at line \d+ of quickstart: `mv .*` exited with code 1; fix the cause", failed.stderr)
     run(QUICKSTART, "--plain", "--nodes", "1", *options)
 
 

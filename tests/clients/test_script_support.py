@@ -40,3 +40,17 @@ def test_progress_is_shown_until_the_step_ends(tmp_path, is_killed):
         script.kill()
     script.communicate("\n", timeout=WAIT_TIMEOUT_S)  # a reporter that kept running would keep the output open
     assert script.returncode == (-9 if is_killed else 0)
+
+
+def test_a_reader_that_stops_early_is_no_failure_to_explain(tmp_path):
+    script = start(tmp_path, "read -r _; while :; do echo x; done")
+    script.stdout.close()
+    script.stdin.write("\n")
+    script.stdin.close()
+    assert "stopped at line" not in script.stderr.read() and script.wait(WAIT_TIMEOUT_S) != 0
+
+
+def test_a_script_finds_its_support_through_a_symbolic_link(tmp_path):
+    (tmp_path / "link").symlink_to(ROOT / "deploy/quickstart")
+    done = subprocess.run([tmp_path / "link", "down", "--dir", tmp_path / "none"], capture_output=True, text=True, check=True)
+    assert done.stderr == ""
