@@ -14,6 +14,10 @@ cluster:
   # Up to 64 common names that may seal a node; never the name of a node. Default: the names in
   # administrators. Without either list, no client can seal.
   # sealers: [security-officer]
+  # The public parts of 1 to 8 keys from `strongroom key generate recovery`, written like backup.recovery_keys.
+  # A restore or a recovery that one of them has signed stops this cluster for good. Default: the recovery
+  # keys. Set this to leave out a recovery key that a test machine has, or if the cluster makes no backups.
+  # takeover_keys: [/etc/strongroom/recovery.pub]
   # How many zones the cluster must be able to lose, 1 to 4. Membership changes and drains that would
   # reduce the tolerance below this are rejected unless they are forced.
   zone_failure_tolerance: 1
@@ -152,7 +156,7 @@ erasure:
 #   # The interval between incremental backups, 200ms to 1d. About this much is lost with all zones (the RPO).
 #   incremental_interval: 10s
 #   # Another node takes over a backup whose claim has not been renewed for this long, 1s to 1h.
-#   # The cluster's heartbeat at a target has the same timeout.
+#   # The cluster's heartbeat at a target has the same timeout, but at most 30s.
 #   claim_timeout: 30s
 #   # After each full backup, the node that made it downloads it, restores it below its data directory,
 #   # and compares the result (decision 0022). This temporarily needs three times the backup's size on

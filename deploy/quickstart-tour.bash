@@ -143,12 +143,14 @@ tour_promotion() {
 }
 
 tour_restore() {
-    step "Destroy the other region too, and all keys. Restore the backup from before the erasure."
+    step "Destroy the other region too, and all keys. Restore the backup from before the erasure, and accept the loss."
     kill_nodes "n4, n5, and n6" 4 5 6
     check 0 '' 'rm -r n?/data n?/master.key'
     check 0 '' 'strongroom key generate master --out n1/master.key'
-    check 0 'skipped +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key \\
-         --cluster $first_cluster --at $1 --config n1/strongroom.yaml 2>&1 | grep 'skipped'"
+    local restore="strongroom backup restore --target other-region --recovery-key recovery.key \\
+         --cluster $first_cluster --at $1 --config n1/strongroom.yaml"
+    check 1 'has served since.*--accept [0-9a-f]+' "$restore 2>&1 | grep -o -e 'cluster .* served.*' -e '--accept.*'"
+    check 0 'skipped +1 ' "$restore ${output##*$'\n'} 2>&1 | grep 'skipped'"
     start_node 1
     eventually "the restored node" is_ready 1
     note "n1 is running again."

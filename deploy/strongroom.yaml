@@ -80,7 +80,7 @@ cluster:
   #   # read. Omit it if the member was added without a token.
   #   token_file: /etc/strongroom/join/token
   # The policy of a new cluster, in the format of policy.yaml. It must be the same on all initial members.
-  # A running cluster ignores it; only `backup restore`, `cluster import-etcd`, and `node unfence` read it
+  # A running cluster ignores it; only `backup restore`, `cluster recover`, and `cluster import-etcd` read it
   # later. Default: none, so a new cluster gets the default policy, without authentication.
   # initial_policy: /etc/strongroom/policy.yaml
   # Up to 64 common names that may promote this node's region to a new cluster, which stops the old one

@@ -16,7 +16,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "node/admin/port_tls.h"
-#include "node/backup/owner_lookup.h"
+#include "node/backup/takeover/heartbeat_lookup.h"
 #include "node/cluster/bootstrap_port.h"
 #include "node/cluster/bootstrap_rules.h"
 #include "node/cluster/initial_members.h"
@@ -52,10 +52,10 @@ struct bootstrap {
     bool has_joined;                  /* DIR/joined exists */
     uint64_t join_ms[SR_MEMBERS_MAX]; /* the earliest time of the next join request to each */
     uint64_t excluded_ms; /* from then on, the cluster that it has seen is reported as an error */
-    uint64_t lookup_ms;   /* when to read the owners of the backup targets again */
-    char owner[TEXT_BYTES / 4]; /* who owns one of them; "": no owner is known */
-    pthread_mutex_t mutex;      /* the admin port's thread reads status */
-    char status[TEXT_BYTES];    /* why the node waits */
+    uint64_t lookup_ms;   /* when to read the heartbeats at the backup targets again */
+    char target_use[TEXT_BYTES / 4]; /* which cluster has used one of them; "": none is known */
+    pthread_mutex_t mutex;           /* the admin port's thread reads status */
+    char status[TEXT_BYTES];         /* why the node waits */
 };
 
 static bool is_complete(const struct sr_bootstrap_state *state)
@@ -149,14 +149,15 @@ static void report_existing_cluster(struct bootstrap *bootstrap)
     }
 }
 
-static void report_owner(struct bootstrap *bootstrap)
+static void report_target_use(struct bootstrap *bootstrap)
 {
     char text[TEXT_BYTES];
     (void)snprintf(text, sizeof(text),
-                   "data_dir is empty, but %s: see docs/operations/bootstrap.md", bootstrap->owner);
+                   "data_dir is empty, but %s: see docs/operations/bootstrap.md",
+                   bootstrap->target_use);
     if (set_status(bootstrap, text)) {
-        sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a backup target has an owner",
-               "reason=\"%s\" hint=\"see docs/operations/bootstrap.md\"", bootstrap->owner);
+        sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a backup target is in use",
+               "reason=\"%s\" hint=\"see docs/operations/bootstrap.md\"", bootstrap->target_use);
     }
 }
 
@@ -185,30 +186,29 @@ static void add_missing(char missing[TEXT_BYTES], const char *name, const char *
 
 /* ---- Rounds ---- */
 
-/* Sets bootstrap->owner. A silent owner counts too: its data must be restored, not replaced. */
-static void look_up_owner(struct bootstrap *bootstrap)
+/* Sets bootstrap->target_use. A silent cluster counts too: its data must be restored, not replaced.
+ */
+static void look_up_heartbeats(struct bootstrap *bootstrap)
 {
-    struct sr_owner_lookup lookup;
-    char text[SR_OWNER_TEXT_BYTES];
-    bool are_free = true;
-    sr_owner_lookup(bootstrap->config->backup, LOOKUP_MS, &lookup);
+    struct sr_heartbeat_lookup lookup;
+    bool are_unused = true;
+    sr_heartbeat_lookup(bootstrap->config->backup, LOOKUP_MS, &lookup);
     for (unsigned i = 0; i < lookup.count; i++) {
-        const struct sr_owner_result *result = &lookup.results[i];
-        are_free = are_free && result->err.status == SR_OK && result->owner.current.cluster_id == 0;
-        if (result->owner.current.cluster_id != 0) {
-            (void)snprintf(bootstrap->owner, sizeof(bootstrap->owner),
-                           "%s owns the backup target %s", sr_owner_text(&result->owner, text),
+        const struct sr_heartbeat_result *result = &lookup.results[i];
+        are_unused = are_unused && result->err.status == SR_OK && result->heartbeat.cluster_id == 0;
+        if (result->heartbeat.cluster_id != 0) {
+            (void)snprintf(bootstrap->target_use, sizeof(bootstrap->target_use),
+                           "%s has used the backup target %s", result->heartbeat.text,
                            result->target);
         } else if (result->err.status != SR_OK && bootstrap->lookup_ms == 0) {
             sr_log(SR_LOG_WARN, "bootstrap",
-                   "failed to read the owner of a backup target; continuing",
+                   "failed to read the heartbeats at a backup target; continuing",
                    "target=%s reason=\"%s\"", result->target, result->err.text);
         }
     }
-    if (are_free) {
-        bootstrap->owner[0] = 0;
+    if (are_unused) {
+        bootstrap->target_use[0] = 0;
     }
-    sr_owner_lookup_close(&lookup);
     bootstrap->lookup_ms = sr_clock_monotonic_ms() + RECHECK_MS;
 }
 
@@ -290,7 +290,7 @@ static int persist(struct bootstrap *bootstrap, struct sr_err *err)
     return SR_OK;
 }
 
-/* @may_create: cluster.bootstrap_delay has elapsed, and no backup target has an owner. */
+/* @may_create: cluster.bootstrap_delay has elapsed, and no backup target is in use. */
 static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err *err)
 {
     struct sr_bootstrap_rules *rules = &bootstrap->rules;
@@ -315,8 +315,8 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     }
     if (rules->state.cluster_id != 0 && sr_clock_monotonic_ms() >= bootstrap->excluded_ms) {
         report_existing_cluster(bootstrap);
-    } else if (bootstrap->owner[0] != '\0' && rules->state.cluster_id == 0) {
-        report_owner(bootstrap);
+    } else if (bootstrap->target_use[0] != '\0' && rules->state.cluster_id == 0) {
+        report_target_use(bootstrap);
     } else if (missing[0] != '\0' && rules->state.cluster_id == 0) {
         report_missing(bootstrap, missing);
     }
@@ -328,11 +328,11 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
     uint64_t start_ms = sr_clock_monotonic_ms();
     for (;;) {
         if (sr_clock_monotonic_ms() >= bootstrap->lookup_ms) {
-            look_up_owner(bootstrap);
+            look_up_heartbeats(bootstrap);
         }
         uint64_t waited_ms = sr_clock_monotonic_ms() - start_ms;
         bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
-                          bootstrap->owner[0] == '\0';
+                          bootstrap->target_use[0] == '\0';
         bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
         SR_TRY(run_round(bootstrap, may_create, err));
         if (is_complete(&bootstrap->durable) || bootstrap->has_joined) {

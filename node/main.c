@@ -154,9 +154,9 @@ static int exit_code(const char *what, const struct sr_err *err)
         code = EXIT_CONFIG; /* a restart would succeed as soon as the other cluster is down */
     } else if (err->status == SR_SUPERSEDED) {
         code = EXIT_REMOVED;
-        hint = "see docs/operations/failover.md to review its last writes with strongroom node "
-               "export-lost, add it to the new cluster with strongroom node rebuild, or undo a "
-               "mistake with strongroom node unfence";
+        hint = "see docs/operations/takeovers.md to review its last writes, to add it to the new "
+               "cluster with strongroom node rebuild, or to undo a mistake with strongroom cluster "
+               "recover";
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
         hint = "this node's data is corrupt: rebuild it from its peers with strongroom node "

@@ -20,6 +20,7 @@
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
 #include "node/backup/manager.h"
+#include "node/backup/takeover/gate.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
@@ -79,6 +80,21 @@ static void on_reencrypted(void *arg)
     struct sr_node *node = arg;
     atomic_store(&node->reencrypted, true);
     sem_post(&node->wake);
+}
+
+static bool has_checked_targets(void *arg, uint64_t since_ms)
+{
+    struct sr_node *node = arg;
+    return atomic_load(&node->are_backups_started) &&
+           sr_backup_manager_has_checked(node->backups, since_ms);
+}
+
+static bool may_serve(void *arg, bool has_seen_service)
+{
+    /* It outlives a restart within the process, during which the node has missed no check. So a
+     * promotion does not wait for a target that was lost with the primary region. */
+    static struct sr_gate gate;
+    return sr_gate_is_open(&gate, has_seen_service, has_checked_targets, arg);
 }
 
 /* ---- Startup ---- */
@@ -165,6 +181,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .joins = config->cluster.joined,
         .on_failure = on_failure,
         .on_successor = sr_node_on_successor,
+        .may_serve = may_serve,
         .on_bulk = on_bulk,
         .on_snapshot_needed = on_snapshot_needed,
         .arg = node,
@@ -178,14 +195,12 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
 
 static void start_controller(struct sr_node *node)
 {
-    const Strongroom__V1__LineageFile *file = node->dir.lineage;
     struct sr_controller_loop_options options = {
         .config = node->config,
         .self = node->dir.member_id,
         .store = node->store,
         .log = node->log,
         .incarnation = node->dir.incarnation,
-        .dismissed_id = file->n_dismissed > 0 ? file->dismissed[file->n_dismissed - 1] : 0,
         .consensus = node->consensus,
         .proposer = node->proposer,
         .progress = sr_node_progress,
@@ -266,7 +281,8 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     node->join_server = sr_join_server_new(&node->origins, node->store, node->dir.cluster_id);
     node->proposer = sr_proposer_new(&node->origins);
     start_snapshots(node);
-    node->backups = sr_backup_manager_new(node->config, &node->dir, node->store, &node->origins);
+    node->backups = sr_backup_manager_new(node->config, &node->dir, node->store, &node->origins,
+                                          sr_node_successor_checks(node));
     SR_TRY(start_consensus(node, err));
     SR_TRY(sr_first_member_check(node->config, &node->dir, node->store, err));
     start_controller(node);
@@ -274,6 +290,7 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     start_restart_check(node);
     start_rotation(node);
     sr_node_start_backups(node);
+    atomic_store(&node->are_backups_started, true);
     sr_node_start_services(node, loop_origins);
     SR_TRY(start_admin(node, err));
     sr_node_watch_tls(node);

@@ -45,8 +45,9 @@ struct sr_node {
     struct sr_controller_loop *controller;
     struct sr_snapshots *snapshots;
     struct sr_backup_manager *backups;
-    bool are_backups_rejected;  /* the policy's targets could not be opened; under the mutex */
-    uint64_t revocations_epoch; /* of the policy state whose revocations the ports have */
+    atomic_bool are_backups_started; /* before that, the manager knows of no targets */
+    bool are_backups_rejected;       /* the policy's targets could not be opened; under the mutex */
+    uint64_t revocations_epoch;      /* of the policy state whose revocations the ports have */
     struct sr_clock_guard *clock_guard;
     struct sr_scrubber *scrubber;
     struct sr_restart_check *restart_check;
@@ -111,11 +112,12 @@ void sr_node_audit(struct sr_node *node, const char *operation, const char *text
 
 /* Runs sr_failover_start. */
 int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);
-/* The callbacks of struct sr_api_env and struct sr_consensus_options. @arg: the node. */
+/* The callbacks of the services, consensus, and the backup manager. @arg: the node. */
 Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg);
 int sr_node_failover(void *arg, const struct sr_failover_call *call,
                      const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
 bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
+struct sr_successor_checks sr_node_successor_checks(struct sr_node *node);
 /* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */
 int sr_node_record_successor(struct sr_node *node, struct sr_err *err);
 

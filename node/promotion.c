@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The running node's part in a promotion (decision 0138). It provides the certificates, the disk,
- * and consensus to node/failover/acceptor.h. The next start does the rest
- * (node/failover/startup.h).
+ * The running node's part in a promotion (decision 0138), and in any other takeover that it learns
+ * of. It provides the certificates, the disk, and consensus to node/failover/acceptor.h. The next
+ * start does the rest (node/failover/startup.h).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,8 +13,8 @@
 #include "node/failover/startup.h"
 #include "node/net/tls_signature.h"
 #include "node/node_internal.h"
+#include "proto/generation.h"
 #include "proto/lineage.h"
-#include "storage/state/auth/users_state.h"
 #include "storage/state/cluster/cluster.h"
 
 #define DETACH_TIMEOUT_MS 10000
@@ -35,22 +35,7 @@ struct verification {
     struct sr_node *node;
     struct sr_statement reported; /* the decision that has the confirmation */
     enum confirmation confirmation;
-    bool has_failed;
 };
-
-/* Without cluster.administrators, any client administers the cluster until authentication is
- * enabled. After that, only the user root is certain to. */
-static bool is_administrator(struct sr_node *node, const char *name)
-{
-    const struct sr_config *config = atomic_load(&node->shared_config);
-    if (config->policy.cluster.administrators_count > 0) {
-        return sr_policy_lists_administrator(&config->policy, name);
-    }
-    SR_AUTO_PTR(sr_system_record_unref)
-    struct sr_system_record *users = sr_system_record_published(node->store, SR_SYSTEM_USERS);
-    bool has_auth = users != NULL && users->cached[SR_USERS_ENABLED] != 0;
-    return strcmp(name, SR_ROOT) == 0 || (config->policy_version > 0 && !has_auth);
-}
 
 static int check_signature(void *arg, const Strongroom__Signature *signature,
                            const struct sr_statement *statement, const char *member,
@@ -67,31 +52,23 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
         return SR_OK;
     }
     bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
-    bool is_replacement = statement->kind == SR_STATEMENT_REPLACEMENT;
-    if (is_replacement && !is_administrator(node, signature->name)) {
-        verification->has_failed = true;
-        return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.administrators");
-    }
-    if (member == NULL && !is_replacement &&
+    if (member == NULL &&
         !sr_policy_lists(config->cluster.failover_operators,
                          config->cluster.failover_operators_count, signature->name) &&
         !(is_approval &&
           sr_policy_lists(config->policy.cluster.administrators,
                           config->policy.cluster.administrators_count, signature->name))) {
-        verification->has_failed = true;
         return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
                           is_approval ? " or cluster.administrators" : "");
     }
     struct sr_tls_port *port =
         sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT);
-    bool expires = statement->kind != SR_STATEMENT_DECISION && !is_replacement;
+    bool expires = statement->kind != SR_STATEMENT_DECISION;
     enum sr_tls_tolerance tolerance = expires                  ? SR_TLS_STRICT
                                       : confirmation == BY_ONE ? SR_TLS_ALLOW_REVOKED
                                                                : SR_TLS_ALLOW_EXPIRED;
     struct sr_bytes digest = {statement->digest, sizeof(statement->digest)};
-    int status = sr_tls_check_signature(port, signature, digest, member, tolerance, err);
-    verification->has_failed |= status != SR_OK;
-    return status;
+    return sr_tls_check_signature(port, signature, digest, member, tolerance, err);
 }
 
 /* ---- DIR/lineage ---- */
@@ -239,31 +216,66 @@ static enum confirmation confirm(struct sr_node *node, const Strongroom__Members
                                       : UNCONFIRMED;
 }
 
+static void ignore_successor(void *arg, const Strongroom__Generation *generation,
+                             const char *reason)
+{
+    struct sr_node *node = arg;
+    unsigned suppressed = 0;
+    node->unverified_successor_ns = sr_clock_monotonic_ns();
+    if (sr_log_rate_allows(&node->ignored_successors, &suppressed)) {
+        sr_log(SR_LOG_ERROR, "failover", "ignoring a successor that cannot be verified",
+               "cluster=%016" PRIx64 " generation=%" PRIu64 " reason=\"%s\" suppressed=%u",
+               generation->cluster_id, generation->number, reason, suppressed);
+    }
+}
+
+/* As sr_verified_successor, and reports a failed verification. Any thread. */
+static Strongroom__Lineage *verify_successor(struct verification *verification,
+                                             const Strongroom__Lineage *lineage)
+{
+    struct sr_node *node = verification->node;
+    struct sr_verifier verifier = {check_signature, verification};
+    struct sr_err err = {0};
+    SR_AUTO_PTR(sr_lineage_file_free)
+    Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    struct sr_predecessor self = {
+        .generation = sr_generation_of(membership, file->lineage, node->dir.current_cluster_id),
+        .proposal = file->proposal,
+        .policy = &atomic_load(&node->shared_config)->policy};
+    Strongroom__Lineage *successor = sr_verified_successor(&verifier, &self, lineage, &err);
+    if (successor == NULL && err.status != SR_NOT_FOUND) {
+        Strongroom__Generation generation = sr_generation_of_lineage(lineage);
+        ignore_successor(node, &generation, err.text);
+    }
+    return successor;
+}
+
+static bool is_successor(void *arg, const Strongroom__Lineage *lineage)
+{
+    SR_AUTO_PTR(sr_lineage_free)
+    Strongroom__Lineage *successor = verify_successor(&(struct verification){.node = arg}, lineage);
+    return successor != NULL;
+}
+
+struct sr_successor_checks sr_node_successor_checks(struct sr_node *node)
+{
+    return (struct sr_successor_checks){
+        .verify = is_successor, .ignore = ignore_successor, .arg = node};
+}
+
 bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage)
 {
     struct sr_node *node = arg;
     struct verification verification = {.node = node};
-    struct sr_verifier verifier = {check_signature, &verification};
-    uint64_t cluster_id = node->dir.current_cluster_id;
-    struct sr_err err = {0};
-    unsigned suppressed = 0;
-    Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
-    if (sr_lineage_replaced_by(lineage, cluster_id) == 0) {
-        verification.reported = sr_statement_of_promotion(
-            SR_STATEMENT_DECISION, sr_lineage_successor(lineage, cluster_id));
+    const Strongroom__Promotion *promotion =
+        sr_lineage_successor(lineage, node->dir.current_cluster_id);
+    if (promotion != NULL) {
+        verification.reported = sr_statement_of_promotion(SR_STATEMENT_DECISION, promotion);
         verification.confirmation = confirm(node, membership, member, &verification.reported);
     }
-    node->successor = sr_verified_successor(&verifier, file, membership, lineage, cluster_id, &err);
-    sr_lineage_file_free(file);
-    if (node->successor == NULL && verification.has_failed) {
-        node->unverified_successor_ns = sr_clock_monotonic_ns();
-    }
-    if (node->successor == NULL && sr_log_rate_allows(&node->ignored_successors, &suppressed)) {
-        sr_log(SR_LOG_ERROR, "failover", "ignoring a successor that cannot be verified",
-               "cluster=%016" PRIx64 " reason=\"%s\" suppressed=%u",
-               sr_lineage_superseded_by(lineage, cluster_id), err.text, suppressed);
-    }
+    node->successor = verify_successor(&verification, lineage);
     return node->successor != NULL;
 }
 

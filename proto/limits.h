@@ -43,8 +43,8 @@
  * whole command is measured before it is proposed. */
 #define SR_UNPACK_BYTES_MAX (48 * 1024 * 1024)
 /* The same for a command that is being applied. No command of SR_BATCH_BYTES_MAX can take more: a
- * packed byte takes less than 140 bytes of memory. */
-#define SR_APPLY_UNPACK_BYTES_MAX (640 * 1024 * 1024)
+ * packed byte takes less than 155 bytes of memory. */
+#define SR_APPLY_UNPACK_BYTES_MAX (704 * 1024 * 1024)
 /* A response stored for deduplication. For larger ones, only the request ID is stored. It fits
  * that of SR_TXN_OPS_CEILING puts or deletes, at up to 15 bytes each. */
 #define SR_DEDUP_RESULT_BYTES_MAX (64 * 1024)
@@ -289,8 +289,10 @@
 #define SR_PROMOTIONS_MAX 8
 /* The packed signature of each, with the operator's certificate chain. */
 #define SR_PROMOTION_SIGNATURE_BYTES_MAX 6144
-/* Undone promotions that a cluster remembers. Each member can report another one. */
-#define SR_DISMISSED_MAX 16
+/* The takeover keys that can sign one restore or recovery. */
+#define SR_TAKEOVER_SIGNATURES_MAX 4
+/* The later clusters that a restore or a recovery records as former key holders. */
+#define SR_ABANDONED_CLUSTERS_MAX 64
 /* Client URLs of one member. */
 #define SR_CLIENT_URLS_MAX 16
 /* IDs of removed members that are kept in order to notify them of their removal. Older ones are

@@ -6,14 +6,13 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "proto/generation.h"
 #include "proto/limits.h"
 #include "proto/member.h"
 #include "proto/message.h"
 
 /* Keeps sums of terms, indexes, and revisions from overflowing. */
 #define NUMBER_MAX (INT64_C(1) << 60)
-/* At least as many as a membership has previous clusters. */
-#define REPLACED_MAX 32
 
 static bool is_valid_signature(const Strongroom__Signature *signature)
 {
@@ -34,14 +33,8 @@ bool sr_promotion_is_valid(const Strongroom__Promotion *promotion)
            promotion->n_voters <= SR_MEMBERS_MAX && promotion->n_others <= SR_MEMBERS_MAX &&
            strlen(promotion->decided_by) <= SR_ACTOR_BYTES_MAX &&
            strlen(promotion->approved_by) <= SR_ACTOR_BYTES_MAX &&
+           promotion->generation_number < SR_GENERATION_NUMBER_MAX &&
            is_valid_signature(promotion->signature);
-}
-
-bool sr_replacement_is_valid(const Strongroom__Replacement *replacement)
-{
-    return replacement == NULL ||
-           (replacement->base.n_unknown_fields == 0 && replacement->cluster_id != 0 &&
-            replacement->n_replaced <= REPLACED_MAX && is_valid_signature(replacement->signature));
 }
 
 bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
@@ -50,7 +43,7 @@ bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
         return true;
     }
     if (lineage->base.n_unknown_fields > 0 || lineage->n_promotions > SR_PROMOTIONS_MAX ||
-        !sr_replacement_is_valid(lineage->replacement)) {
+        !sr_signed_generation_is_valid(lineage->restored)) {
         return false;
     }
     for (size_t i = 0; i < lineage->n_promotions; i++) {
@@ -87,30 +80,12 @@ const Strongroom__Promotion *sr_lineage_successor(const Strongroom__Lineage *lin
     return NULL;
 }
 
-uint64_t sr_lineage_replaced_by(const Strongroom__Lineage *lineage, uint64_t cluster_id)
-{
-    const Strongroom__Replacement *replacement = lineage != NULL ? lineage->replacement : NULL;
-    for (size_t i = 0; replacement != NULL && i < replacement->n_replaced; i++) {
-        if (replacement->replaced[i] == cluster_id) {
-            return replacement->cluster_id;
-        }
-    }
-    return 0;
-}
-
-uint64_t sr_lineage_superseded_by(const Strongroom__Lineage *lineage, uint64_t cluster_id)
-{
-    const Strongroom__Promotion *promotion = sr_lineage_successor(lineage, cluster_id);
-    uint64_t replaced_by = sr_lineage_replaced_by(lineage, cluster_id);
-    return replaced_by == 0 && promotion != NULL ? promotion->cluster_id : replaced_by;
-}
-
 Strongroom__Lineage sr_lineage_with(const Strongroom__Lineage *lineage,
-                                    Strongroom__Replacement *replacement)
+                                    Strongroom__SignedGeneration *restored)
 {
     Strongroom__Lineage result = STRONGROOM__LINEAGE__INIT;
     result = lineage != NULL ? *lineage : result;
-    result.replacement = replacement;
+    result.restored = restored;
     return result;
 }
 
@@ -140,27 +115,6 @@ void sr_lineage_free(Strongroom__Lineage *lineage)
     if (lineage != NULL) {
         sr_message_free(lineage);
     }
-}
-
-bool sr_is_dismissed(const uint64_t *dismissed, size_t count, uint64_t cluster_id)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (dismissed[i] == cluster_id) {
-            return true;
-        }
-    }
-    return false;
-}
-
-size_t sr_dismiss(const uint64_t *dismissed, size_t count, uint64_t cluster_id,
-                  uint64_t out[SR_DISMISSED_MAX])
-{
-    size_t kept = count < SR_DISMISSED_MAX ? count : SR_DISMISSED_MAX - 1;
-    for (size_t i = 0; i < kept; i++) {
-        out[i] = dismissed[count - kept + i];
-    }
-    out[kept] = cluster_id;
-    return kept + 1;
 }
 
 bool sr_membership_allows_promotion(const Strongroom__Membership *membership)

@@ -26,15 +26,9 @@ Strongroom__Promotion *sr_lineage_last(const Strongroom__Lineage *lineage);
 /* Returns the promotion that superseded the cluster @cluster_id, or NULL. */
 const Strongroom__Promotion *sr_lineage_successor(const Strongroom__Lineage *lineage,
                                                   uint64_t cluster_id);
-/* Whether @replacement, which may be NULL, is within its limits. Does not verify its signature. */
-bool sr_replacement_is_valid(const Strongroom__Replacement *replacement);
-/* Returns the restored or recovered cluster that replaced the cluster @cluster_id, or 0. */
-uint64_t sr_lineage_replaced_by(const Strongroom__Lineage *lineage, uint64_t cluster_id);
-/* Returns the cluster that superseded @cluster_id by a replacement or a promotion, or 0. */
-uint64_t sr_lineage_superseded_by(const Strongroom__Lineage *lineage, uint64_t cluster_id);
-/* Returns @lineage with @replacement, which may be NULL. The result borrows from both. */
+/* Returns @lineage with @restored, which may be NULL. The result borrows from both. */
 Strongroom__Lineage sr_lineage_with(const Strongroom__Lineage *lineage,
-                                    Strongroom__Replacement *replacement);
+                                    Strongroom__SignedGeneration *restored);
 /* Returns the term of the newest promotion, which orders the lineages of one cluster; 0: none. */
 uint64_t sr_lineage_term(const Strongroom__Lineage *lineage);
 /* Whether @member took part in @promotion. */
@@ -43,13 +37,6 @@ bool sr_promotion_has_voter(const Strongroom__Promotion *promotion, uint64_t mem
 Strongroom__Lineage *sr_lineage_copy(const Strongroom__Lineage *lineage);
 void sr_lineage_free(Strongroom__Lineage *lineage);
 SR_DEFINE_AUTO_PTR(sr_lineage_free, Strongroom__Lineage *);
-
-/* Whether @cluster_id is among the @count IDs of @dismissed (see Membership.dismissed). */
-bool sr_is_dismissed(const uint64_t *dismissed, size_t count, uint64_t cluster_id);
-/* Copies that list to @out, without its oldest ID if it is full, and appends @cluster_id. Returns
- * the new count. */
-size_t sr_dismiss(const uint64_t *dismissed, size_t count, uint64_t cluster_id,
-                  uint64_t out[SR_DISMISSED_MAX]);
 
 /* Whether members of this cluster can be promoted: it has a standby, or was promoted before. */
 bool sr_membership_allows_promotion(const Strongroom__Membership *membership);

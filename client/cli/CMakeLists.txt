@@ -22,14 +22,15 @@ add_executable(strongroom
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
     offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
-    offline/recover.c offline/restore.c offline/rotate_key.c offline/unfence.c offline/unseal.c
+    offline/recover.c offline/restore.c offline/rotate_key.c offline/consent.c offline/takeover.c offline/takeover_clusters.c offline/takeover_target.c
+    offline/unseal.c
     policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
-    strongroom_static sr_proto sr_cluster sr_failover sr_owner_lookup
+    strongroom_static sr_proto sr_cluster sr_failover
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl
     PkgConfig::libarchive PkgConfig::libcurl PkgConfig::libdw)
 strongroom_use_precompiled(strongroom)

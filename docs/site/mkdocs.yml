@@ -74,6 +74,7 @@ nav:
           - Alerts: docs/operations/alerts.md
           - Rebuild a node: docs/operations/rebuild.md
           - Replace a dead node: docs/operations/replace-a-dead-node.md
+          - Takeovers: docs/operations/takeovers.md
           - Recover from quorum loss: docs/operations/lost-quorum.md
           - Fail over to another region: docs/operations/failover.md
           - Restore a backup: docs/operations/disaster.md

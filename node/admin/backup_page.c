@@ -96,9 +96,9 @@ static void check_uploads(const struct view *backup, const struct sr_backup_targ
     if (failed != NULL && failed->failure[0] != 0) {
         sr_findings_add(findings, &backup_failing, name, "backups to %s are failing: %s", name,
                         failed->failure);
-    } else if (target->owner.failure[0] != 0) {
+    } else if (target->announcer.failure[0] != 0) {
         sr_findings_add(findings, &backup_failing, name, "target %s is unavailable: %s", name,
-                        target->owner.failure);
+                        target->announcer.failure);
     } else if (is_catalog_full(backup->catalog, name)) {
         sr_findings_add(findings, &backup_failing, name,
                         "the catalog has no space for backups to %s: run `strongroom backup "

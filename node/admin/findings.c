@@ -39,7 +39,7 @@ SR_FINDING_KIND(past_rollback, SR_NOTICE,
 SR_FINDING_KIND(
     detached, SR_CRITICAL,
     "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
-SR_FINDING_KIND(promotion_unverified, SR_CRITICAL,
+SR_FINDING_KIND(takeover_unverified, SR_CRITICAL,
                 "see its log; if another cluster has taken over, stop all nodes of this one");
 SR_FINDING_KIND(
     member_down, SR_WARNING,
@@ -230,7 +230,7 @@ static void check_quorum(const struct sr_admin_options *node, const struct sr_ad
     uint64_t reported_ns =
         node->unverified_successor_ns != NULL ? *node->unverified_successor_ns : 0;
     add_if(findings, reported_ns != 0 && sr_clock_monotonic_ns() - reported_ns < UNVERIFIED_NS,
-           &promotion_unverified, name, "ignores a successor that it cannot verify");
+           &takeover_unverified, name, "ignores a successor that it cannot verify");
     if (view->info.is_detached) {
         add_if(findings, true, &detached, name,
                "is detached for a promotion, and receives no writes");

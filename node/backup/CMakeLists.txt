@@ -6,17 +6,17 @@ strongroom_library(sr_backup_policy
 strongroom_library(sr_backup_metrics
     SOURCES metrics.c
     LINK sr_base)
-# Reads the owners of the targets; the command links it too.
-strongroom_library(sr_owner_lookup
-    SOURCES owner_lookup.c
+# Reads the heartbeats at the targets; the command links it too.
+strongroom_library(sr_heartbeat_lookup
+    SOURCES takeover/heartbeat_lookup.c
     LINK sr_restore sr_config)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES attempt.c audit_mover.c claim.c context.c existence_check.c history_check.c job.c job_due.c
+    SOURCES attempt.c audit_mover.c claim.c existence_check.c history_check.c job.c job_due.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
         erasure/page_cache.c erasure/connections.c erasure/subject_keys.c
-        related/objects.c related/ownership.c related/related.c
-    LINK sr_backup_policy sr_backup_metrics sr_owner_lookup)
+        related/objects.c related/related.c takeover/announcer.c takeover/fence.c takeover/gate.c
+    LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)
 # Restore tests.
 strongroom_library(sr_restore_tests
     SOURCES restore_test/restore_test_results.c restore_test/restore_test_run.c restore_test/restore_tests.c

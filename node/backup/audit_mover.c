@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "node/backup/takeover/fence.h"
 #include "proto/command.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/backup/subject_keys.h"
@@ -38,8 +39,7 @@ int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_con
     mover->context = context;
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct sr_mover_target *to = &mover->targets[i];
-        SR_TRY(sr_backup_open_target(config, &config->targets[i], context->cluster_id, &to->target,
-                                     &to->keys, err));
+        SR_TRY(sr_backup_open_target(context, &config->targets[i], &to->target, &to->keys, err));
     }
     return SR_OK;
 }

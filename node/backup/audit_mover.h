@@ -20,7 +20,8 @@ struct sr_audit_mover {
     const struct sr_backup_context *context;
     struct sr_mover_target {
         struct sr_target *target;
-        struct sr_target *keys; /* its subject_keys_url, for the owner object; may be NULL */
+        struct sr_target
+            *keys; /* its subject_keys_url, which the mover does not use; may be NULL */
         bool probed;
         struct sr_segment_check check;
         struct sr_audit_segment uploaded; /* the last one that this member stored there */

@@ -36,9 +36,12 @@ struct sr_backup_env {
     void (*on_full_backup)(void *arg);
     /* Starts flushing the state up to the applied entry @index. Optional. */
     void (*flush)(void *arg, uint64_t index);
-    /* Stops the node, or makes it follow the successor in @lineage. Only for a cluster with
-     * standbys. */
-    void (*supersede)(void *arg, const Strongroom__Lineage *lineage);
+    /* Verifies the operator's signatures in @lineage, which is valid. If they show a higher
+     * generation, stops the node or makes it follow that cluster, and returns true. */
+    bool (*supersede)(void *arg, const Strongroom__Lineage *lineage);
+    /* Reports that the announcement of the higher @generation is ignored for @reason. */
+    void (*ignore_successor)(void *arg, const Strongroom__Generation *generation,
+                             const char *reason);
     void *arg;
 };
 
@@ -64,12 +67,5 @@ static inline struct sr_archive_keyring sr_backup_keyring(const struct sr_backup
     return (struct sr_archive_keyring){
         .secret = secret, .recovery = context->recovery, .recovery_count = context->recovery_count};
 }
-
-/* Opens the target @config without connecting to it. It accepts writes only while @cluster_id owns
- * it. @ret_keys is its subject_keys_url, or NULL if it has none. Close both in any case. Fails as
- * sr_target_open. */
-int sr_backup_open_target(const struct sr_config_backup *backup,
-                          const struct sr_config_target *config, uint64_t cluster_id,
-                          struct sr_target **ret, struct sr_target **ret_keys, struct sr_err *err);
 
 #endif

@@ -134,13 +134,11 @@ void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCata
     uint64_t interval_ns =
         CHECK_INTERVAL_FACTOR * context->config->claim_timeout_ms * UINT64_C(1000000);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
-    if (chain == NULL || chain->last_sequence == 0 ||
-        (!job->must_check && now_ns - job->checked_ns < interval_ns)) {
+    if (chain == NULL || chain->last_sequence == 0 || now_ns - job->checked_ns < interval_ns) {
         return;
     }
     uint64_t prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id);
     job->checked_ns = now_ns;
-    job->must_check = false;
     if (job->kind == SR_ARCHIVE_FULL) {
         check_full_backups(job, catalog, prefix_id);
         check_subject_keys(job);

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "node/backup/attempt.h"
+#include "node/backup/takeover/fence.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/history/time_search.h"
 
@@ -20,8 +21,7 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
     sr_random_bytes(&job->token, sizeof(job->token));
     job->token |= 1; /* 0 is reserved */
     job->keys = (struct sr_key_uploader){.context = context, .config = config};
-    SR_TRY(sr_backup_open_target(context->config, config, context->cluster_id, &job->target,
-                                 &job->keys.separate_target, err));
+    SR_TRY(sr_backup_open_target(context, config, &job->target, &job->keys.separate_target, err));
     job->keys.target = job->target;
     return SR_OK;
 }
@@ -53,10 +53,6 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
 
 void sr_backup_job_step(struct sr_backup_job *job)
 {
-    if (atomic_exchange(&job->became_owner, false)) {
-        job->not_before_ns = 0;
-        job->must_check = job->checked_ns != 0;
-    }
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         sr_key_uploader_step(&job->keys);
     }

@@ -43,7 +43,6 @@ struct sr_backup_job {
     struct sr_backup_job_metrics metrics;
     atomic_ullong claim_number; /* our claim, which has to be renewed; 0: none */
     atomic_bool claim_lost;     /* another member has taken it over */
-    atomic_bool became_owner;   /* of the target, which ends the backoff */
     atomic_bool requested;      /* full: make a backup now, due or not */
     atomic_llong needed_after;  /* full: make one unless there is one of a later revision */
 
@@ -56,7 +55,6 @@ struct sr_backup_job {
     struct sr_backup_watch watch;
     uint64_t failed_sequence; /* a backup with this sequence failed; never use it again */
     bool probed;
-    bool must_check;       /* that the backups exist: another owner may have deleted them */
     atomic_bool compacted; /* incremental: the next revisions have been compacted */
     unsigned consecutive_failures;
     uint64_t not_before_ns;       /* after a failure */

@@ -33,6 +33,7 @@ struct sr_backup_manager {
     const struct sr_datadir *dir;
     _Atomic(struct sr_backup_setup *) setup;
     struct sr_consensus *consensus;
+    struct sr_successor_checks checks;
     atomic_bool stopping;
 };
 
@@ -94,10 +95,21 @@ static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *cha
                                manager->config->name, CHANGE_TIMEOUT_MS);
 }
 
-static void supersede(void *arg, const Strongroom__Lineage *lineage)
+static bool supersede(void *arg, const Strongroom__Lineage *lineage)
 {
     const struct sr_backup_manager *manager = arg;
+    if (!manager->checks.verify(manager->checks.arg, lineage)) {
+        return false;
+    }
     sr_consensus_supersede(manager->consensus, lineage);
+    return true;
+}
+
+static void ignore_successor(void *arg, const Strongroom__Generation *generation,
+                             const char *reason)
+{
+    const struct sr_backup_manager *manager = arg;
+    manager->checks.ignore(manager->checks.arg, generation, reason);
 }
 
 static void on_full_backup(void *arg)
@@ -120,6 +132,7 @@ static int open_both(struct sr_backup_manager *manager, const struct sr_config *
                                 .on_full_backup = on_full_backup,
                                 .flush = flush,
                                 .supersede = supersede,
+                                .ignore_successor = ignore_successor,
                                 .arg = manager};
     struct sr_backup_scheduler_options scheduler = {
         .config = config->backup,
@@ -171,10 +184,12 @@ void sr_backup_setup_free(struct sr_backup_setup *setup)
 
 struct sr_backup_manager *sr_backup_manager_new(const struct sr_config *config,
                                                 const struct sr_datadir *dir,
-                                                struct sr_store *store, struct sr_origins *origins)
+                                                struct sr_store *store, struct sr_origins *origins,
+                                                struct sr_successor_checks checks)
 {
     struct sr_backup_manager *manager = sr_zalloc(sizeof(*manager));
     manager->config = config;
+    manager->checks = checks;
     manager->dir = dir;
     manager->store = store;
     manager->setup = sr_zalloc(sizeof(struct sr_backup_setup));
@@ -241,6 +256,12 @@ unsigned sr_backup_manager_run_now(struct sr_backup_manager *manager)
 {
     const struct sr_backup_setup *setup = manager->setup;
     return setup->scheduler == NULL ? 0 : sr_backup_scheduler_run_now(setup->scheduler);
+}
+
+bool sr_backup_manager_has_checked(struct sr_backup_manager *manager, uint64_t since_ms)
+{
+    const struct sr_backup_setup *setup = manager->setup;
+    return setup->scheduler == NULL || sr_backup_scheduler_has_checked(setup->scheduler, since_ms);
 }
 
 void sr_backup_manager_view(const struct sr_backup_manager *manager,

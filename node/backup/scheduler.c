@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the threads of the backup scheduler: one for each job, two for the owner and the related
- * clusters at each target, the claim renewer, and the audit mover. They poll for work every half
- * second, and stop together.
+ * Runs the threads of the backup scheduler: one for each job, the announcer and one for the
+ * related clusters at each target, the claim renewer, and the audit mover. They poll for work every
+ * half second, and stop together.
  */
 #include "node/backup/scheduler.h"
 
@@ -16,7 +16,6 @@
 #include "base/worker.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
-#include "node/backup/related/ownership.h"
 #include "node/backup/related/related.h"
 #include "storage/snapshot/incremental.h"
 #include "storage/state/history/time_search.h"
@@ -42,7 +41,7 @@ struct sr_backup_scheduler {
     unsigned job_count;
     struct sr_audit_mover mover;
     struct sr_related_task related[SR_BACKUP_TARGETS_MAX];
-    struct sr_ownership ownership[SR_BACKUP_TARGETS_MAX];
+    struct sr_announcer announcers[SR_BACKUP_TARGETS_MAX];
     struct thread threads[JOBS_MAX + 2 * SR_BACKUP_TARGETS_MAX + 2];
     atomic_uint thread_count; /* each is initialized before it is counted */
 };
@@ -153,17 +152,13 @@ static void *run_related(void *arg)
     return NULL;
 }
 
-static void *run_ownership(void *arg)
+static void *run_announcer(void *arg)
 {
     struct thread *thread = arg;
-    struct sr_backup_scheduler *scheduler = thread->scheduler;
-    uint64_t step_ms = scheduler->context.config->claim_timeout_ms / SR_OWNER_STEPS;
-    do { /* a node that restarts checks for a successor at once */
-        if (sr_ownership_step(&scheduler->ownership[thread->target])) {
-            atomic_store(&thread->job[0].became_owner, true);
-            atomic_store(&thread->job[1].became_owner, true);
-        }
-    } while (sr_worker_sleep(&thread->worker, min_u64(JOB_TICK_MS, step_ms / 2)));
+    struct sr_announcer *announcer = &thread->scheduler->announcers[thread->target];
+    do { /* a node that starts checks for a higher generation at once */
+        sr_announcer_step(announcer);
+    } while (sr_worker_sleep(&thread->worker, sr_announcer_tick_ms(announcer)));
     return NULL;
 }
 
@@ -187,7 +182,7 @@ void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
         start_thread(scheduler, "sr-backup-adopt", run_related, NULL, i);
-        start_thread(scheduler, "sr-backup-owner", run_ownership, &scheduler->jobs[2 * i], i);
+        start_thread(scheduler, "sr-announcer", run_announcer, NULL, i);
     }
 }
 
@@ -209,7 +204,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
         sr_related_cancel(&scheduler->related[i]);
-        sr_target_cancel(scheduler->ownership[i].target);
+        sr_announcer_cancel(&scheduler->announcers[i]);
     }
     sr_audit_mover_cancel(&scheduler->mover);
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
@@ -232,10 +227,10 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
         scheduler->job_count++;
         SR_TRY(sr_backup_job_open(incremental, &scheduler->context, &config->targets[i],
                                   SR_ARCHIVE_INCREMENTAL, err));
-        SR_TRY(
-            sr_related_open(&scheduler->related[i], &scheduler->context, &config->targets[i], err));
-        SR_TRY(sr_ownership_open(&scheduler->ownership[i], &scheduler->context, &config->targets[i],
-                                 err));
+        SR_TRY(sr_announcer_open(&scheduler->announcers[i], &scheduler->context,
+                                 &config->targets[i], err));
+        SR_TRY(sr_related_open(&scheduler->related[i], &scheduler->context,
+                               &scheduler->announcers[i], err));
         incremental->full = full;
         scheduler->job_count++;
     }
@@ -250,8 +245,7 @@ static void close_jobs(struct sr_backup_scheduler *scheduler)
     sr_audit_mover_close(&scheduler->mover);
     for (unsigned i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
         sr_related_close(&scheduler->related[i]);
-        sr_target_close(scheduler->ownership[i].target);
-        scheduler->ownership[i].target = NULL;
+        sr_announcer_close(&scheduler->announcers[i]);
     }
 }
 
@@ -313,6 +307,15 @@ unsigned sr_backup_scheduler_run_now(struct sr_backup_scheduler *scheduler)
     return scheduler->job_count / 2;
 }
 
+bool sr_backup_scheduler_has_checked(struct sr_backup_scheduler *scheduler, uint64_t since_ms)
+{
+    bool has_checked = true;
+    for (unsigned i = 0; i < scheduler->job_count / 2; i++) { /* each call makes a check due */
+        has_checked &= sr_announcer_has_checked(&scheduler->announcers[i], since_ms);
+    }
+    return has_checked;
+}
+
 void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
                               struct sr_backup_scheduler_view *ret)
 {
@@ -327,7 +330,7 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
             .name = job->config->name,
             .url = job->config->url,
             .region = job->config->region == NULL ? "" : job->config->region,
-            .owner = sr_ownership_summary(&scheduler->ownership[i / 2]),
+            .announcer = sr_announcer_summary(&scheduler->announcers[i / 2]),
             .full = &job->metrics,
             .incremental = &scheduler->jobs[i + 1].metrics,
             .segments = &scheduler->mover.targets[i / 2].check.metrics,

@@ -12,7 +12,7 @@
 
 #include "node/backup/context.h"
 #include "node/backup/metrics.h"
-#include "node/backup/related/ownership.h"
+#include "node/backup/takeover/announcer.h"
 
 struct sr_backup_scheduler;
 
@@ -42,6 +42,9 @@ SR_DEFINE_AUTO_PTR(sr_backup_scheduler_free, struct sr_backup_scheduler *);
  * number of targets. */
 unsigned sr_backup_scheduler_run_now(struct sr_backup_scheduler *scheduler);
 
+/* Thread-safe. As sr_announcer_has_checked, for all targets. */
+bool sr_backup_scheduler_has_checked(struct sr_backup_scheduler *scheduler, uint64_t since_ms);
+
 /* This node's view of the targets. Strings belong to the configuration. */
 struct sr_backup_scheduler_view {
     unsigned count; /* 0: this node makes no backups */
@@ -49,7 +52,7 @@ struct sr_backup_scheduler_view {
         const char *name;
         const char *url;
         const char *region; /* "": not configured */
-        struct sr_owner_summary owner;
+        struct sr_announcer_summary announcer;
         const struct sr_backup_job_metrics *full;
         const struct sr_backup_job_metrics *incremental;
         const struct sr_segment_metrics *segments;

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/backup/attempt.h"
+#include "node/backup/takeover/fence.h"
 #include "storage/backup/signers.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/related.h"
@@ -116,6 +117,8 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
         manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);
         manifest.renamed_sha256 = renamed;
     }
+    Strongroom__Generation generation = sr_backup_generation(context);
+    manifest.generation = attempt->job->kind == SR_ARCHIVE_FULL ? &generation : NULL;
     uint64_t predecessors[SR_BACKUP_RELATED_MAX];
     manifest.predecessors = predecessors;
     for (size_t i = 0; attempt->job->kind == SR_ARCHIVE_FULL && i < catalog->n_related; i++) {

@@ -155,19 +155,6 @@ static void record_serving(struct sr_controller *controller, uint64_t now_ms)
     propose_change(controller, now_ms, "recorded that the rehearsal serves", &change);
 }
 
-/* Makes the other members, and those that join later, ignore the promotion too. */
-static void record_dismissal(struct sr_controller *controller, uint64_t now_ms,
-                             const Strongroom__Membership *membership)
-{
-    const Strongroom__MemberInfo *self = sr_cluster_member(membership, controller->options.self);
-    Strongroom__ClusterChange change =
-        SR_CLUSTER_CHANGE(DISMISS, dismiss, controller->options.dismissed_id);
-    if (change.dismiss != 0 && self != NULL && self->voter &&
-        !sr_is_dismissed(membership->dismissed, membership->n_dismissed, change.dismiss)) {
-        propose_change(controller, now_ms, "recorded that a promotion is undone", &change);
-    }
-}
-
 static void reconcile_membership(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
                                  const Strongroom__Membership *membership)
 {
@@ -180,7 +167,6 @@ static void reconcile_membership(struct sr_controller *controller, uint64_t now_
     }
     if (membership->epoch > 0) {
         publish_member(controller, now_ms, membership);
-        record_dismissal(controller, now_ms, membership);
     } else if (is_leader) {
         init_membership(controller, now_ms);
     }

@@ -4,7 +4,6 @@
  *
  *   bootstrap      the first leader stores the initial members in the membership
  *   publishing     each node keeps its zone, region, URLs, and feature level in the membership
- *   dismissal      a voter stores in the membership that `strongroom node unfence` has run
  *   backup secret  generated, and rotated after a member is removed (backup_secret.h)
  *   disk space     each node raises and clears its own NOSPACE alarm
  *   consistency    the leader compares the members' state hashes at one index, and raises the
@@ -58,7 +57,6 @@ struct sr_controller_options {
     struct sr_store *store;
     unsigned feature_level; /* of this node */
     uint64_t incarnation;   /* of its data directory */
-    uint64_t dismissed_id;  /* the last of LineageFile.dismissed; 0: none */
     bool backup;            /* backups are configured: this node may create the backup catalog */
     unsigned check_interval_ms;
     uint64_t history_retention_ms; /* these two as in struct sr_compactor */

@@ -190,7 +190,6 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
         .store = options->store,
         .feature_level = config->cluster.max_feature_level,
         .incarnation = options->incarnation,
-        .dismissed_id = options->dismissed_id,
         .backup = config->backup != NULL,
         .check_interval_ms = config->policy.cluster.consistency_check_interval_ms,
         .history_retention_ms = config->policy.storage.history_retention_ms,

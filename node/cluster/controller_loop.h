@@ -15,8 +15,7 @@ struct sr_controller_loop;
 struct sr_controller_loop_options {
     const struct sr_config *config; /* all pointers here must outlive the loop */
     uint64_t self;
-    uint64_t incarnation;  /* of the data directory */
-    uint64_t dismissed_id; /* as in struct sr_controller_options */
+    uint64_t incarnation; /* of the data directory */
     struct sr_store *store;
     const struct sr_raftlog *log;
     struct sr_consensus *consensus;

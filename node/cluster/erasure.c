@@ -282,7 +282,7 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
-    if (info.leader == 0 || (info.is_leader && sr_policy_awaits_dismissal(node))) {
+    if (info.leader == 0) {
         return;
     }
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(node->store);

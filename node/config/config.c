@@ -95,16 +95,15 @@ static int check_misplaced(const struct sr_config_source *source,
     return SR_OK;
 }
 
-/* Replaces each path in backup.recovery_keys with the key in that file. */
-static int read_recovery_keys(struct sr_config_source *source, struct sr_err *err)
+/* Replaces each path in the list whose entries start with @list with the key in that file. */
+static int read_public_keys(struct sr_config_source *source, const char *list, struct sr_err *err)
 {
-    static const char list[] = "backup.recovery_keys[";
     for (size_t i = 0; i < source->field_count; i++) {
         struct sr_config_field *field = &source->fields[i];
         struct sr_recovery_public key;
         struct sr_err cause = {0};
         char text[SR_RECOVERY_TEXT_CHARS_MAX];
-        if (strncmp(field->path, list, sizeof(list) - 1) != 0 || field->scalar == NULL ||
+        if (strncmp(field->path, list, strlen(list)) != 0 || field->scalar == NULL ||
             field->scalar[0] != '/') {
             continue;
         }
@@ -124,7 +123,8 @@ static int load_policy(const char *path, struct sr_config *config, struct sr_err
     SR_AUTO(sr_config_source_close) struct sr_config_source source = {0};
     SR_TRY(sr_config_source_open(&source, path, err));
     SR_TRY(check_misplaced(&source, &sr_policy_schema, err));
-    SR_TRY(read_recovery_keys(&source, err));
+    SR_TRY(read_public_keys(&source, "backup.recovery_keys[", err));
+    SR_TRY(read_public_keys(&source, "cluster.takeover_keys[", err));
     SR_TRY(sr_policy_load(&source, &config->policy, err));
     config->backup = sr_config_backup_with_access(config->policy.backup, config->target_access,
                                                   config->target_access_count);

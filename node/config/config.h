@@ -156,7 +156,7 @@ struct sr_master_key_source sr_config_master_key(const struct sr_config *config)
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
 /* Returns the region of @member as the membership has it: "" if there is none. */
 char *sr_config_region(const struct sr_config_member *member);
-/* Reads and validates the policy file @path, and replaces the paths of recovery keys with the keys.
+/* Reads and validates the policy file @path, and replaces the paths of public keys with the keys.
  * The caller closes @ret, even after an error. Errors as of sr_config_load. */
 int sr_config_load_policy(const char *path, struct sr_policy *ret, struct sr_err *err);
 

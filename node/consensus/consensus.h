@@ -72,6 +72,10 @@ struct sr_consensus_options {
     /* Verifies a successor that @member reports; 0: a backup target. True causes the failure
      * SR_SUPERSEDED. Called on the consensus loop. @lineage is valid during the call. */
     bool (*on_successor)(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
+    /* Returns whether this node may commit commands and confirm reads if it is the leader. Until
+     * then they wait, as for a slow disk. Called on the consensus loop in each iteration. NULL:
+     * always. @has_seen_service: it has followed a leader that served. */
+    bool (*may_serve)(void *arg, bool has_seen_service);
     /* Handles an incoming bulk connection on a dedicated thread; see struct sr_peer_events. May be
      * NULL. */
     void (*on_bulk)(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,

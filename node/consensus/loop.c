@@ -194,6 +194,11 @@ static void on_prepare(uv_prepare_t *prepare)
     }
     take_applied(consensus);
     take_proposals(consensus);
+    if (consensus->options.may_serve != NULL) {
+        bool has_seen_service = sr_core_has_seen_service(consensus->core);
+        sr_core_suspend(consensus->core,
+                        !consensus->options.may_serve(consensus->options.arg, has_seen_service));
+    }
     sr_core_step(consensus->core);
     await_proposals(consensus);
     flush_links(consensus);

@@ -245,7 +245,7 @@ static void relink(struct sr_consensus *consensus, const Strongroom__Membership 
     membership->is_self_removed = is_removed(membership, consensus->options.self);
     update_core(consensus, from);
     update_peers(consensus);
-    sr_peers_set_replacement(consensus->peers, from->replacement);
+    sr_peers_set_restored(consensus->peers, from->restored);
 }
 
 /* Drops links that are no longer needed. */

@@ -110,6 +110,10 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
         membership.removed = from->membership->removed;
         membership.n_removed = from->membership->n_removed;
     }
+    membership.restored = from->takeover.generation;
+    membership.parent_key = sr_binary_from(from->takeover.parent_key);
+    membership.abandoned_clusters = from->takeover.abandoned_clusters;
+    membership.n_abandoned_clusters = from->takeover.abandoned_count;
     joined.cluster_id = create->cluster_id;
     joined.member_id = create->member_id;
     joined.membership = &membership;
@@ -159,9 +163,12 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     const struct sr_destination *dest, struct sr_create_source from,
                     struct sr_err *err)
 {
+    const Strongroom__SignedGeneration *restored = from.takeover.generation;
     *create = (struct sr_create){.config = config,
                                  .dest = dest,
-                                 .cluster_id = sr_random_id(),
+                                 .cluster_id = restored != NULL ? restored->generation->cluster_id
+                                                                : sr_random_id(),
+                                 .takeover = from.takeover,
                                  .member_id = sr_random_id(),
                                  .origin = origin_of(config),
                                  .dir = {.lock_fd = -1}};
@@ -231,6 +238,9 @@ int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
     SR_TRY(status);
     SR_TRY(sr_datadir_mark_started(&create->dir, err));
     sr_datadir_close(&create->dir);
+    if (create->takeover.announce != NULL) {
+        SR_TRY(create->takeover.announce(create->takeover.arg, err));
+    }
     return sr_destination_install(create->dest, create->path, err);
 }
 

@@ -28,10 +28,24 @@
     "the other nodes of cluster.members join it if they start with an empty data_dir within 24 "   \
     "hours"
 
+/* The takeover for which the directory is created (decision 0200). All is borrowed. */
+struct sr_create_takeover {
+    /* It has the new cluster's ID. NULL for an import or a rehearsal, which start another store. */
+    Strongroom__SignedGeneration *generation;
+    struct sr_bytes parent_key; /* this and the next two are as in Membership */
+    uint64_t *abandoned_clusters;
+    size_t abandoned_count;
+    /* Called once the directory is complete, and before it is installed. So a takeover that fails
+     * stops no cluster, and none serves before it is announced. May be NULL. */
+    int (*announce)(void *arg, struct sr_err *err);
+    void *arg;
+};
+
 /* The cluster that the state comes from. */
 struct sr_create_source {
     uint64_t cluster_id;                      /* as in its state or its backups; 0: it is etcd */
     const Strongroom__Membership *membership; /* NULL: unknown */
+    struct sr_create_takeover takeover;
 };
 
 struct sr_create {
@@ -41,6 +55,7 @@ struct sr_create {
     uint64_t cluster_id;               /* random */
     uint64_t member_id;                /* random */
     struct sr_audit_origin origin;     /* a "restore" by this process; the caller may amend it */
+    struct sr_create_takeover takeover;
     bool skips_revisions; /* finish skips to sr_first_revision; the caller may set it */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */

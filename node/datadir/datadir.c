@@ -106,18 +106,14 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
     return SR_OK;
 }
 
-/* Before it has any state, a node needs its cluster's current ID, and the undone promotions. */
+/* Before it has any state, a node needs its cluster's current ID. */
 static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
 {
     Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
     SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
     SR_TRY(sr_joined_read(dir->path, &joined, err));
     file.lineage = joined->membership->lineage;
-    file.dismissed = joined->membership->dismissed;
-    file.n_dismissed = joined->membership->n_dismissed;
-    return file.lineage != NULL || file.n_dismissed > 0
-               ? sr_lineage_file_write(dir->path, &file, err)
-               : SR_OK;
+    return file.lineage != NULL ? sr_lineage_file_write(dir->path, &file, err) : SR_OK;
 }
 
 /* Gives a new directory the identity that a join or a completed bootstrap has left in it. */

@@ -122,8 +122,9 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
     Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
     previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;
     SR_TRY(clear(restore, err));
-    SR_TRY(sr_create_begin(&create, restore->config, restore->dest,
-                           (struct sr_create_source){plan->cluster_id, &previous}, err));
+    SR_TRY(sr_create_begin(
+        &create, restore->config, restore->dest,
+        (struct sr_create_source){plan->cluster_id, &previous, restore->takeover}, err));
     describe_origin(restore, &create.origin);
     SR_TRY(make_state(restore, &create, &created.result, err));
     SR_TRY(sr_create_finish(&create, &point, err));

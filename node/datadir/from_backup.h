@@ -11,7 +11,7 @@
 #define SR_NODE_DATADIR_FROM_BACKUP_H
 
 #include "node/config/config.h"
-#include "node/datadir/destination.h"
+#include "node/datadir/create.h"
 #include "storage/backup/restore/fetch.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
@@ -30,6 +30,7 @@ struct sr_restore {
     bool drops_policy;                 /* as in struct sr_staged_options */
     bool keeps_old_policy;             /* likewise */
     uint64_t rehearsal_ms;             /* when the rehearsal started; 0: this is none */
+    struct sr_create_takeover takeover;
     /* For sr_fetch_all.progress and sr_stage.progress. */
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);

@@ -36,14 +36,24 @@ static int make_state(const struct sr_create *create, const struct sr_recovery_s
 }
 
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                      const struct sr_destination *dest, struct sr_recovered *ret,
-                      struct sr_err *err)
+                      const struct sr_destination *dest, const struct sr_recovery *recovery,
+                      struct sr_recovered *ret, struct sr_err *err)
 {
-    SR_SHARED const Strongroom__Membership *previous = sr_store_membership(source->store);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(source->store);
+    Strongroom__Membership previous = *membership;
+    Strongroom__Rehearsal rehearsal = STRONGROOM__REHEARSAL__INIT;
+    if (recovery->rehearsal_ms != 0) {
+        rehearsal.from_cluster_id = source->cluster_id;
+        rehearsal.revision = sr_store_revision(source->store);
+        rehearsal.revision_time_ms = source->written_ms;
+        rehearsal.started_ms = recovery->rehearsal_ms;
+        previous.rehearsal = &rehearsal;
+    }
     SR_AUTO(sr_create_close) struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_store_point point = {0};
-    SR_TRY(sr_create_begin(&create, config, dest,
-                           (struct sr_create_source){source->cluster_id, previous}, err));
+    SR_TRY(sr_create_begin(
+        &create, config, dest,
+        (struct sr_create_source){source->cluster_id, &previous, recovery->takeover}, err));
     create.skips_revisions = true;
     SR_TRY(make_state(&create, source, err));
     SR_TRY(sr_create_finish(&create, &point, err));

@@ -12,15 +12,21 @@
 #define SR_NODE_DATADIR_FROM_RECOVERY_SOURCE_H
 
 #include "node/config/config.h"
-#include "node/datadir/destination.h"
+#include "node/datadir/create.h"
 #include "node/datadir/recovery_source.h"
 
 /* Checks for signs that a member of the old cluster is alive: a source file modified in the last
  * minute, or a member address that accepts connections. Addresses come from the membership and from
- * @config. Calls @report with a message for each sign, and returns their number. */
-size_t sr_recover_detect_live_members(const struct sr_config *config,
-                                      const struct sr_recovery_source *sources, size_t count,
-                                      void (*report)(const char *text));
+ * @config. Calls @report with a message for each sign. */
+void sr_recover_detect_live_members(const struct sr_config *config,
+                                    const struct sr_recovery_source *sources, size_t count,
+                                    void (*report)(void *arg, const char *text), void *arg);
+
+/* What kind of cluster a recovery creates. */
+struct sr_recovery {
+    struct sr_create_takeover takeover;
+    uint64_t rehearsal_ms; /* when the rehearsal started; 0: this is none, unless the source is */
+};
 
 struct sr_recovered {
     uint64_t cluster_id;
@@ -33,7 +39,7 @@ struct sr_recovered {
  * whose log has been applied. dest->work must exist. The IDs of
  * @config are replaced. SR_EXISTS, and storage errors. */
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                      const struct sr_destination *dest, struct sr_recovered *ret,
-                      struct sr_err *err);
+                      const struct sr_destination *dest, const struct sr_recovery *recovery,
+                      struct sr_recovered *ret, struct sr_err *err);
 
 #endif

@@ -65,62 +65,55 @@ static bool is_reachable(const char *address)
     return found;
 }
 
-struct probed {
+struct probes {
     char addresses[8 * SR_MEMBERS_MAX][256];
     size_t count;
+    void (*report)(void *arg, const char *text);
+    void *arg;
 };
 
 /* Reports @address if it accepts connections. Each address is probed only once. */
-static size_t probe_address(struct probed *probed, const char *address,
-                            void (*report)(const char *text))
+static void probe_address(struct probes *probes, const char *address)
 {
     char text[512];
-    for (size_t i = 0; i < probed->count; i++) {
-        if (strcmp(probed->addresses[i], address) == 0) {
-            return 0;
+    for (size_t i = 0; i < probes->count; i++) {
+        if (strcmp(probes->addresses[i], address) == 0) {
+            return;
         }
     }
-    if (probed->count < sizeof(probed->addresses) / sizeof(probed->addresses[0])) {
-        snprintf(probed->addresses[probed->count++], sizeof(probed->addresses[0]), "%s", address);
+    if (probes->count < sizeof(probes->addresses) / sizeof(probes->addresses[0])) {
+        snprintf(probes->addresses[probes->count++], sizeof(probes->addresses[0]), "%s", address);
     }
-    if (!is_reachable(address)) {
-        return 0;
+    if (is_reachable(address)) {
+        snprintf(text, sizeof(text), "member address %s accepts connections", address);
+        probes->report(probes->arg, text);
     }
-    snprintf(text, sizeof(text), "member address %s accepts connections", address);
-    report(text);
-    return 1;
 }
 
-static size_t probe_members(struct probed *probed, const struct sr_recovery_source *source,
-                            void (*report)(const char *text))
+static void probe_members(struct probes *probes, const struct sr_recovery_source *source)
 {
-    size_t signs = 0;
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(source->store);
     for (size_t i = 0; i < membership->n_members; i++) {
-        signs += probe_address(probed, membership->members[i]->peer_address, report);
+        probe_address(probes, membership->members[i]->peer_address);
     }
-    return signs;
 }
 
-size_t sr_recover_detect_live_members(const struct sr_config *config,
-                                      const struct sr_recovery_source *sources, size_t count,
-                                      void (*report)(const char *text))
+void sr_recover_detect_live_members(const struct sr_config *config,
+                                    const struct sr_recovery_source *sources, size_t count,
+                                    void (*report)(void *arg, const char *text), void *arg)
 {
-    struct probed probed = {.count = 0};
+    struct probes probes = {.report = report, .arg = arg};
     uint64_t now_ms = sr_clock_wall_ms();
     char text[PATH_MAX + 128];
-    size_t signs = 0;
     for (size_t i = 0; i < count; i++) {
         if (sources[i].changed_ms + CHANGED_MS > now_ms) {
             snprintf(text, sizeof(text), "%s: a file was changed in the last minute",
                      sources[i].dir);
-            report(text);
-            signs++;
+            report(arg, text);
         }
-        signs += probe_members(&probed, &sources[i], report);
+        probe_members(&probes, &sources[i]);
     }
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
-        signs += probe_address(&probed, config->cluster.members[i].peer_address, report);
+        probe_address(&probes, config->cluster.members[i].peer_address);
     }
-    return signs;
 }

@@ -9,8 +9,10 @@
 
 #include "node/datadir/lineage_file.h"
 #include "node/failover/quorum.h"
+#include "proto/generation.h"
 #include "proto/lineage.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 #include "storage/state/cluster/promotion.h"
 
@@ -24,6 +26,11 @@ void sr_failover_describe(const Strongroom__V1__LineageFile *file,
     struct sr_store_point point;
     sr_store_point(store, &point);
     sr_buf_close(&point.configuration);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    Strongroom__Generation generation =
+        sr_generation_of(membership, file->lineage, status->header->cluster_id);
+    status->store_id = generation.store_id;
+    status->generation_number = generation.number;
     status->lineage = file->lineage;
     status->detached = file->detached;
     status->round = file->round;
@@ -130,7 +137,7 @@ static bool is_primary_alive(const struct check *check)
 }
 
 /* The caller may have omitted this node's status, or sent an old one. */
-static bool has_live_owner(const struct check *check)
+static bool has_recent_heartbeat(const struct check *check)
 {
     struct sr_statuses statuses = {{check->own}, 1};
     for (size_t i = 0; i < check->acceptors.count; i++) {
@@ -138,7 +145,7 @@ static bool has_live_owner(const struct check *check)
             statuses.of[statuses.count++] = check->acceptors.of[i];
         }
     }
-    return sr_find_live_owner(&statuses) != NULL;
+    return sr_find_recent_heartbeat(&statuses) != NULL;
 }
 
 static int check_approval(const struct check *check)
@@ -163,10 +170,10 @@ static int check_approval(const struct check *check)
                           "the primary region still has a quorum, so a promotion needs a second "
                           "certificate");
     }
-    if (request->decision != NULL && !request->decision->rehearsal && has_live_owner(check)) {
+    if (request->decision != NULL && !request->decision->rehearsal && has_recent_heartbeat(check)) {
         return sr_err_set(
             check->err, SR_KEY,
-            "a running cluster owns a backup target, so a promotion needs a second certificate");
+            "a backup target shows a running cluster, so a promotion needs a second certificate");
     }
     return request->decision != NULL && check->own->starting
                ? reject(check, "this node has just started, and may yet hear from a leader")

@@ -30,8 +30,9 @@ struct sr_failover_call {
     ProtobufCBinaryData client;         /* as in a Command */
 };
 
-/* Sets all of @status but its header, membership, time (set that first), owner, ready voters, and
- * signature. It then points into @file, which must have been read before @info. Any thread. */
+/* Sets all of @status but its header and time (set those first), membership, heartbeat, ready
+ * voters, and signature. It then points into @file, which must have been read before @info. Any
+ * thread. */
 void sr_failover_describe(const Strongroom__V1__LineageFile *file,
                           const struct sr_consensus_info *info, struct sr_store *store,
                           sr_failover_status *status);

@@ -217,7 +217,7 @@ static const Strongroom__Promotion *new_decision(const struct plan *plan,
     decision.decided_by = copy(plan, run->actor, strlen(run->actor) + 1);
     decision.forced = run->force;
     decision.rehearsal = run->is_rehearsal;
-    decision.started_ms = run->is_rehearsal ? plan->view.newest->time_ms - plan->now_ms : 0;
+    decision.started_ms = plan->view.newest->time_ms - plan->now_ms;
     decision.signature = sign(plan, sr_statement_of_promotion(SR_STATEMENT_PROPOSAL, &decision));
     return copy(plan, &decision, sizeof(decision));
 }
@@ -477,12 +477,12 @@ static const char *find_region_ahead(const struct view *view, const struct sr_st
 static struct sr_failover_step decide(const struct plan *plan, const struct sr_statuses *voters)
 {
     const struct sr_failover_run *run = plan->run;
-    const sr_failover_status *witness = sr_find_live_owner(&plan->view.acceptors);
-    if (witness != NULL && !run->force && !run->is_rehearsal) {
+    const sr_failover_status *reporter = sr_find_recent_heartbeat(&plan->view.acceptors);
+    if (reporter != NULL && !run->force && !run->is_rehearsal) {
         struct sr_failover_step step = step_of(
-            SR_FAILOVER_REJECT, "a running cluster owns a backup target: use --rehearsal for an "
+            SR_FAILOVER_REJECT, "a backup target shows a running cluster: use --rehearsal for an "
                                 "exercise, or --force and a second certificate to replace it");
-        step.owner = witness->owner;
+        step.referent = reporter->heartbeat;
         return step;
     }
     if (plan->view.is_starting && !run->force && plan->waited_ms < ELECTION_WAIT_MS) {
@@ -490,8 +490,8 @@ static struct sr_failover_step decide(const struct plan *plan, const struct sr_s
     }
     struct sr_failover_step step = step_of(
         SR_FAILOVER_REJECT, "another region has later log entries, so choose one with --region");
-    step.owner = run->is_region_implied ? find_region_ahead(&plan->view, voters) : NULL;
-    return step.owner != NULL ? step : promote(plan);
+    step.referent = run->is_region_implied ? find_region_ahead(&plan->view, voters) : NULL;
+    return step.referent != NULL ? step : promote(plan);
 }
 
 struct sr_failover_step sr_failover_plan(struct sr_failover_run *run,

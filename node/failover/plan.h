@@ -58,8 +58,8 @@ enum sr_failover_action {
 
 struct sr_failover_step {
     enum sr_failover_action action;
-    const char *reason; /* why the run waits or fails; static */
-    const char *owner;  /* the cluster or region that the reason refers to; NULL: none */
+    const char *reason;   /* why the run waits or fails; static */
+    const char *referent; /* the cluster or region that the reason refers to; NULL: none */
     struct sr_statuses members;
     enum sr_failover_method method;
     sr_failover_request request;

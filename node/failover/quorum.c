@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "node/failover/position.h"
-#include "storage/backup/owner.h"
+#include "storage/backup/takeover/heartbeat.h"
 #include "storage/state/cluster/cluster_command.h"
 
 /* Far more elections than the predecessor can hold before it is fenced. */
@@ -136,6 +136,8 @@ const sr_failover_status *sr_choose_source(const struct sr_statuses *voters)
 void sr_decision_set_source(Strongroom__Promotion *decision, const sr_failover_status *source)
 {
     decision->from_cluster_id = source->header->cluster_id;
+    decision->store_id = source->store_id;
+    decision->generation_number = source->generation_number + 1;
     decision->term = source->term + TERM_BUMP;
     decision->last_index = source->last_index;
     decision->last_term = source->last_term;
@@ -160,7 +162,7 @@ bool sr_decision_fits(const Strongroom__Promotion *decision, const struct sr_sta
     return source == voters.of[0] && sr_decision_equals(&expected, decision);
 }
 
-const sr_failover_status *sr_find_live_owner(const struct sr_statuses *statuses)
+const sr_failover_status *sr_find_recent_heartbeat(const struct sr_statuses *statuses)
 {
     const Strongroom__Promotion *decided = sr_latest_accepted(statuses);
     uint64_t contact_ms = 0;
@@ -170,10 +172,10 @@ const sr_failover_status *sr_find_live_owner(const struct sr_statuses *statuses)
     }
     for (size_t i = 0; i < statuses->count; i++) {
         const sr_failover_status *status = statuses->of[i];
-        Strongroom__OwnerObject body = {.time_ms = status->heartbeat_ms,
-                                        .timeout_ms = status->heartbeat_timeout_ms};
-        if ((decided == NULL || decided->cluster_id != status->owner_id) &&
-            sr_owner_is_live(&(struct sr_owner){.body = &body}, contact_ms, status->time_ms)) {
+        struct sr_heartbeat heartbeat = {.time_ms = status->heartbeat_ms,
+                                         .timeout_ms = status->heartbeat_timeout_ms};
+        if ((decided == NULL || decided->cluster_id != status->heartbeat_cluster_id) &&
+            sr_heartbeat_is_recent(&heartbeat, contact_ms, status->time_ms)) {
             return status;
         }
     }

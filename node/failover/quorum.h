@@ -37,7 +37,7 @@ const Strongroom__Promotion *sr_latest_accepted(const struct sr_statuses *status
 
 /* Returns a member that has read a heartbeat which shows life after the last contact of any of
  * @statuses with a leader, or NULL. The cluster that they have decided on does not count. */
-const sr_failover_status *sr_find_live_owner(const struct sr_statuses *statuses);
+const sr_failover_status *sr_find_recent_heartbeat(const struct sr_statuses *statuses);
 
 /* Returns the most advanced of @voters, which is not empty; among equals, the first. */
 const sr_failover_status *sr_choose_source(const struct sr_statuses *voters);

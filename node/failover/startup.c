@@ -10,6 +10,7 @@
 #include "node/consensus/core/log_start.h"
 #include "node/datadir/install.h"
 #include "node/failover/position.h"
+#include "proto/generation.h"
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -67,15 +68,16 @@ static int check_follower(const struct sr_datadir *dir, const struct sr_failover
                           struct sr_err *err)
 {
     const Strongroom__Lineage *successor = dir->lineage->successor;
-    uint64_t replaced_by = sr_lineage_replaced_by(successor, dir->current_cluster_id);
-    if (replaced_by != 0) {
-        return sr_err_set(err, SR_SUPERSEDED,
-                          "cluster %016" PRIx64
-                          " was replaced by the restored or recovered cluster %016" PRIx64,
-                          dir->current_cluster_id, replaced_by);
+    if (successor == NULL) {
+        return SR_OK;
     }
     if (sr_lineage_successor(successor, dir->current_cluster_id) == NULL) {
-        return SR_OK;
+        Strongroom__Generation generation = sr_generation_of_lineage(successor);
+        char text[SR_GENERATION_TEXT_BYTES];
+        return generation.cluster_id == dir->current_cluster_id
+                   ? SR_OK
+                   : sr_err_set(err, SR_SUPERSEDED, "cluster %016" PRIx64 " was superseded by %s",
+                                dir->current_cluster_id, sr_generation_text(&generation, text));
     }
     struct sr_store_point point;
     sr_store_point(storage->store, &point);

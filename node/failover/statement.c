@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the digest of a statement from a label, its kind, two IDs, and a packed message.
+ * Computes the digest of a statement from a label, its kind, two IDs, and a packed message, and
+ * verifies the signatures of a cluster that claims to supersede this one.
  */
 #include "node/failover/statement.h"
 
 #include "base/check.h"
 #include "proto/lineage.h"
 #include "proto/message.h"
+#include "storage/backup/takeover/takeover_key.h"
 
 #define LABEL "strongroom failover"
 
@@ -56,13 +58,6 @@ struct sr_statement sr_statement_of_approval(const sr_failover_request *request)
     return statement_of(SR_STATEMENT_APPROVAL, request->cluster_id, 0, &covered.base);
 }
 
-struct sr_statement sr_statement_of_replacement(const Strongroom__Replacement *replacement)
-{
-    Strongroom__Replacement covered = *replacement;
-    covered.signature = NULL;
-    return statement_of(SR_STATEMENT_REPLACEMENT, replacement->cluster_id, 0, &covered.base);
-}
-
 bool sr_decision_equals(const Strongroom__Promotion *a, const Strongroom__Promotion *b)
 {
     if (a == NULL || b == NULL) {
@@ -80,45 +75,63 @@ int sr_statement_verify(const struct sr_verifier *verifier, const Strongroom__Si
                              : verifier->check(verifier->arg, signature, &statement, member, err);
 }
 
-static int check_promotion(const struct sr_verifier *verifier,
-                           const Strongroom__V1__LineageFile *file,
+/* ---- Successors ---- */
+
+static int check_promotion(const struct sr_verifier *verifier, const struct sr_predecessor *self,
                            const Strongroom__Promotion *promotion, struct sr_err *err)
 {
-    if (promotion->rehearsal && !sr_decision_equals(promotion, file->proposal)) {
-        return sr_err_set(err, SR_REJECTED, "it is a rehearsal");
+    if (promotion->rehearsal && !sr_decision_equals(promotion, self->proposal)) {
+        return sr_err_set(err, SR_NOT_FOUND, "it is a rehearsal");
     }
     return sr_statement_verify(verifier, promotion->signature,
                                sr_statement_of_promotion(SR_STATEMENT_DECISION, promotion), NULL,
                                err);
 }
 
-Strongroom__Lineage *sr_verified_successor(const struct sr_verifier *verifier,
-                                           const Strongroom__V1__LineageFile *file,
-                                           const Strongroom__Membership *membership,
-                                           const Strongroom__Lineage *lineage, uint64_t cluster_id,
-                                           struct sr_err *err)
+/* A member may follow a cluster that continues its log, so it needs every promotion from its own
+ * cluster on. The lineage ends before the first of those that is not valid. */
+static Strongroom__Lineage *verify_descendant(const struct sr_verifier *verifier,
+                                              const struct sr_predecessor *self,
+                                              const Strongroom__Lineage *lineage,
+                                              struct sr_err *err)
 {
-    uint64_t successor_id = sr_lineage_superseded_by(lineage, cluster_id);
-    if (sr_is_dismissed(file->dismissed, file->n_dismissed, successor_id) ||
-        sr_is_dismissed(membership->dismissed, membership->n_dismissed, successor_id)) {
-        (void)sr_err_set(err, SR_REJECTED, "an operator has undone it");
-        return NULL;
-    }
-    if (sr_lineage_replaced_by(lineage, cluster_id) != 0) {
-        Strongroom__Lineage replaced = sr_lineage_with(NULL, lineage->replacement);
-        int status =
-            sr_statement_verify(verifier, lineage->replacement->signature,
-                                sr_statement_of_replacement(lineage->replacement), NULL, err);
-        return status == SR_OK ? sr_lineage_copy(&replaced) : NULL;
-    }
+    uint64_t cluster_id = self->generation.cluster_id;
     const Strongroom__Promotion *first = sr_lineage_successor(lineage, cluster_id);
     Strongroom__Lineage verified = sr_lineage_with(lineage, NULL);
     for (size_t i = 0; i < verified.n_promotions; i++) {
         const Strongroom__Promotion *promotion = lineage->promotions[i];
         if (promotion->term >= first->term &&
-            check_promotion(verifier, file, promotion, err) != SR_OK) {
+            check_promotion(verifier, self, promotion, err) != SR_OK) {
             verified.n_promotions = i;
         }
     }
     return sr_lineage_successor(&verified, cluster_id) != NULL ? sr_lineage_copy(&verified) : NULL;
+}
+
+Strongroom__Lineage *sr_verified_successor(const struct sr_verifier *verifier,
+                                           const struct sr_predecessor *self,
+                                           const Strongroom__Lineage *lineage, struct sr_err *err)
+{
+    if (sr_lineage_successor(lineage, self->generation.cluster_id) != NULL) {
+        return verify_descendant(verifier, self, lineage, err);
+    }
+    /* No member follows any other cluster, so one valid signature of a higher generation is enough.
+     */
+    Strongroom__Lineage verified = STRONGROOM__LINEAGE__INIT;
+    (void)sr_err_set(err, SR_NOT_FOUND, "it is not a higher generation");
+    if (lineage->restored != NULL &&
+        sr_generation_is_higher(lineage->restored->generation, &self->generation) &&
+        sr_generation_verify(self->policy, lineage->restored, err) == SR_OK) {
+        verified.restored = lineage->restored;
+        return sr_lineage_copy(&verified);
+    }
+    Strongroom__Promotion *last = sr_lineage_last(lineage);
+    Strongroom__Generation generation = sr_generation_of_lineage(lineage);
+    if (last != NULL && sr_generation_is_higher(&generation, &self->generation) &&
+        check_promotion(verifier, self, last, err) == SR_OK) {
+        verified.promotions = &last;
+        verified.n_promotions = 1;
+        return sr_lineage_copy(&verified);
+    }
+    return NULL;
 }

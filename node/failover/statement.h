@@ -9,16 +9,16 @@
 #include "base/err.h"
 #include "proto/promotion.pb-c.h"
 #include "storage/encryption/curves.h"
+#include "storage/policy/policy.h"
 
 typedef Strongroom__V1__FailoverStatusResponse sr_failover_status;
 typedef Strongroom__V1__FailoverRequest sr_failover_request;
 
 enum sr_statement_kind {
-    SR_STATEMENT_STATUS,      /* by a member */
-    SR_STATEMENT_PROPOSAL,    /* by a failover operator */
-    SR_STATEMENT_DECISION,    /* likewise, once a majority has accepted it; it never expires */
-    SR_STATEMENT_APPROVAL,    /* by another failover operator, or an administrator */
-    SR_STATEMENT_REPLACEMENT, /* by an administrator (decision 0199); it never expires */
+    SR_STATEMENT_STATUS,   /* by a member */
+    SR_STATEMENT_PROPOSAL, /* by a failover operator */
+    SR_STATEMENT_DECISION, /* likewise, once a majority has accepted it; it never expires */
+    SR_STATEMENT_APPROVAL, /* by another failover operator, or an administrator */
 };
 
 struct sr_statement {
@@ -32,7 +32,6 @@ struct sr_statement sr_statement_of_status(const sr_failover_status *status);
 struct sr_statement sr_statement_of_promotion(enum sr_statement_kind kind,
                                               const Strongroom__Promotion *promotion);
 struct sr_statement sr_statement_of_approval(const sr_failover_request *request);
-struct sr_statement sr_statement_of_replacement(const Strongroom__Replacement *replacement);
 /* Whether both are NULL, or their signed fields are equal. */
 bool sr_decision_equals(const Strongroom__Promotion *a, const Strongroom__Promotion *b);
 
@@ -47,14 +46,20 @@ struct sr_verifier {
 /* Runs the check of @verifier. A NULL @signature is rejected. */
 int sr_statement_verify(const struct sr_verifier *verifier, const Strongroom__Signature *signature,
                         struct sr_statement statement, const char *member, struct sr_err *err);
-/* Returns a copy of @lineage, which is valid and has a successor of @cluster_id, up to the first
- * later promotion that is not a signed decision, or that the node with @file and @membership
- * ignores. If @cluster_id was replaced, the copy has only the replacement. The caller frees it.
- * NULL, with @err set: that leaves no successor. */
+
+/* What a node knows of itself when it hears of another cluster. */
+struct sr_predecessor {
+    Strongroom__Generation generation;
+    const Strongroom__Promotion *proposal; /* as in its LineageFile */
+    const struct sr_policy *policy;        /* lists the takeover keys */
+};
+
+/* Returns the part of the valid @lineage that proves that @self is superseded, which the caller
+ * frees. That is either promotions that descend from its cluster, or one higher generation.
+ * NULL, with @err set: SR_NOT_FOUND if the lineage has neither, or SR_REJECTED if it lacks the
+ * signatures. */
 Strongroom__Lineage *sr_verified_successor(const struct sr_verifier *verifier,
-                                           const Strongroom__V1__LineageFile *file,
-                                           const Strongroom__Membership *membership,
-                                           const Strongroom__Lineage *lineage, uint64_t cluster_id,
-                                           struct sr_err *err);
+                                           const struct sr_predecessor *self,
+                                           const Strongroom__Lineage *lineage, struct sr_err *err);
 
 #endif

@@ -142,9 +142,13 @@ static void fill_hello(const struct sr_peers *peers, Strongroom__Hello *hello, u
     hello->incompatible = SR_PEER_INCOMPATIBLE;
 }
 
-static void send_hello(struct sr_stream *stream, Strongroom__Hello *hello)
+static void send_hello(const struct sr_peers *peers, struct sr_stream *stream,
+                       Strongroom__Hello *hello)
 {
-    Strongroom__Envelope envelope = SR_ENVELOPE(HELLO, hello, hello);
+    Strongroom__Hello sent = *hello;
+    Strongroom__Lineage lineage = sr_lineage_with(hello->lineage, peers->restored);
+    sent.lineage = peers->restored != NULL ? &lineage : hello->lineage;
+    Strongroom__Envelope envelope = SR_ENVELOPE(HELLO, hello, &sent);
     struct sr_buf *out = sr_stream_write_buffer(stream);
     if (out != NULL) {
         sr_frame_append(out, &envelope, NULL, 0);
@@ -157,7 +161,7 @@ void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uin
 {
     Strongroom__Hello hello;
     fill_hello(peers, &hello, target, session);
-    send_hello(stream, &hello);
+    send_hello(peers, stream, &hello);
 }
 
 void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
@@ -177,7 +181,7 @@ void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
     Strongroom__Hello hello;
     link_fill_response(peers, &hello, request);
     peers->events.respond(peers->arg, sr_stream_peer_address(stream), request, &hello);
-    send_hello(stream, &hello);
+    send_hello(peers, stream, &hello);
 }
 
 void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
@@ -187,11 +191,9 @@ void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
     char text[REASON_MAX];
     memcpy(text, rejection->text, sizeof(text));
     link_fill_response(peers, &hello, request);
-    Strongroom__Lineage lineage = sr_lineage_with(peers->lineage, peers->replacement);
-    hello.lineage = peers->replacement != NULL ? &lineage : hello.lineage;
     hello.rejection_code = rejection->code;
     hello.rejection = text;
-    send_hello(stream, &hello);
+    send_hello(peers, stream, &hello);
 }
 
 void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format,
@@ -283,6 +285,12 @@ void link_report_lineage(const struct sr_peers *peers, const Strongroom__Hello *
             peers->events.on_lineage(peers->arg, member->id, hello->lineage);
             return;
         }
+    }
+    /* A promoted cluster has removed the old voters, and never calls them. If they undo the
+     * promotion, their call is all that it gets. A takeover key needs no member to confirm it. */
+    if (hello->lineage->restored != NULL) {
+        Strongroom__Lineage restored = sr_lineage_with(NULL, hello->lineage->restored);
+        peers->events.on_lineage(peers->arg, 0, &restored);
     }
 }
 

@@ -83,7 +83,7 @@ static void peers_free(struct sr_peers *peers)
     pthread_mutex_destroy(peers->metrics_mutex);
     sr_free(peers->metrics_mutex);
     sr_free(peers->removed);
-    sr_message_free(peers->replacement);
+    sr_message_free(peers->restored);
     sr_free(peers);
 }
 
@@ -286,8 +286,8 @@ void sr_peers_version(const struct sr_peers *peers, uint64_t member, char ret[SR
     sr_peers_metrics_done(peers);
 }
 
-void sr_peers_set_replacement(struct sr_peers *peers, const Strongroom__Replacement *replacement)
+void sr_peers_set_restored(struct sr_peers *peers, const Strongroom__SignedGeneration *restored)
 {
-    sr_message_free(peers->replacement);
-    peers->replacement = replacement != NULL ? sr_message_copy(&replacement->base) : NULL;
+    sr_message_free(peers->restored);
+    peers->restored = restored != NULL ? sr_message_copy(&restored->base) : NULL;
 }

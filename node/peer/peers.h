@@ -60,8 +60,9 @@ struct sr_peer_events {
     /* The authenticated @member reports that this node was removed from the cluster. May be called
      * more than once. */
     void (*on_removed)(void *arg, uint64_t member);
-    /* A node of another cluster, whose certificate has the name of @member, reports @lineage. It
-     * is not validated, and is valid during the call. May be NULL. */
+    /* A node of another cluster, whose certificate has the name of @member, reports @lineage. With
+     * any other name, @member is 0, and @lineage has only a restore or a recovery. It is not
+     * validated, and is valid during the call. May be NULL. */
     void (*on_lineage)(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
     /* Handles a bulk connection from @member, which is 0 for a joining node, of which only the
      * certificate is known. Called on a dedicated thread, which it may block until
@@ -105,8 +106,8 @@ int sr_peers_open(const struct sr_peers_options *options, struct sr_peers **ret,
  * This node's own entry is optional. May call on_link for links that go down. */
 void sr_peers_set_members(struct sr_peers *peers, const struct sr_peer_member *members,
                           size_t member_count, struct sr_peer_removed removed);
-/* Adds a copy of @replacement, which may be NULL, to the lineage in each response to a hello. */
-void sr_peers_set_replacement(struct sr_peers *peers, const Strongroom__Replacement *replacement);
+/* Adds a copy of @restored, which may be NULL, to the lineage in each hello. */
+void sr_peers_set_restored(struct sr_peers *peers, const Strongroom__SignedGeneration *restored);
 /* Closes all links, frees everything, and calls @done from the loop. Queued frames get 500 ms to be
  * sent. May be called from an event. Afterward only on_bulk can still be called; its threads are
  * joined. */

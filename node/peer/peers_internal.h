@@ -167,7 +167,7 @@ struct sr_peers {
     uv_loop_t *loop;
     uint64_t cluster_id;
     const Strongroom__Lineage *lineage;
-    Strongroom__Replacement *replacement; /* owned; may be NULL */
+    Strongroom__SignedGeneration *restored; /* owned; may be NULL */
     uint64_t self;
     uint32_t feature_level;
     uint64_t incarnation;

@@ -17,7 +17,6 @@ static void fill_target(uint64_t cluster_id, const Strongroom__BackupCatalog *ca
     target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
     target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
     target->prefix_id = sr_backup_prefix_id(catalog, from->name, cluster_id);
-    target->owner_id = from->owner.cluster_id;
     target->prefix_conflict = target->prefix_id != cluster_id;
     target->testing = from->tests != NULL && sr_gauge_read(&from->tests->in_progress) != 0;
     struct sr_backup_window window;

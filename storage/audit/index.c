@@ -115,8 +115,7 @@ static void post_field(struct sr_audit_indexer *indexer, unsigned field, struct 
             post(indexer, term_of(KIND_OPERATION, value.data, ends[i - 1]), indexer->block);
         }
         shows_coverage = is(value, "audit.replace") || is(value, "audit.left_out") ||
-                         is(value, "restore") || is(value, "cluster.promotion") ||
-                         is(value, "node.unfence");
+                         is(value, "restore") || is(value, "cluster.promotion");
     }
     if (shows_coverage) {
         post(indexer, TERM_COVERAGE, indexer->block);

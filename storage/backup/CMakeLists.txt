@@ -8,5 +8,6 @@ strongroom_library(sr_archive
 strongroom_library(sr_restore
     SOURCES restore/fetch.c restore/fetch_all.c parallel.c restore/plan.c restore/plan_base.c restore/plan_check.c restore/plan_list.c
         restore/plan_manifests.c restore/plan_signer.c restore/newest_users.c restore/restore_test.c restore/stage.c
-        audit_segment.c key_page.c owner.c owner_object.c subject_keys.c restore/subject_keys_fetch.c verify/verify.c
+        audit_segment.c key_page.c subject_keys.c restore/subject_keys_fetch.c verify/verify.c
+        takeover/announcement.c takeover/heartbeat.c takeover/takeover_key.c
     LINK sr_target sr_archive)

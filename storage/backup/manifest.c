@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/generation.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
@@ -108,6 +109,9 @@ static int check_revisions(const Strongroom__Manifest *manifest, struct sr_err *
         manifest->since_revision > manifest->until_revision ||
         (full && manifest->since_revision != 0)) {
         return invalid(err, "invalid revisions");
+    }
+    if (manifest->generation != NULL && !sr_generation_is_valid(manifest->generation)) {
+        return invalid(err, "its generation is malformed");
     }
     if ((full && (manifest->base_archive_id.len != 0 || manifest->oldest_sequence != 0)) ||
         (!full && manifest->n_kept != 0) || manifest->oldest_sequence > manifest->sequence) {

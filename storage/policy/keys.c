@@ -114,6 +114,7 @@ static const struct sr_config_key retention_keys[] = {
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
     LIST("cluster.sealers", cluster.sealers, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
+    LIST("cluster.takeover_keys", cluster.takeover_keys, OF(recovery_key), 1, SR_RECOVERY_KEYS_MAX),
     LIST("cluster.preferred_zones", cluster.preferred_zones, OF(sr_schema_check_name), 1, SR_MEMBERS_MAX, NEUTRAL),
     NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 1, 4, 1, LOWER),
     DURATION("cluster.consistency_check_interval", cluster.consistency_check_interval_ms, SECOND, DAY, MINUTE),

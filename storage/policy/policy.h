@@ -32,6 +32,8 @@ struct sr_policy {
         unsigned administrators_count;
         char **sealers; /* identities that may seal; empty: the listed administrators */
         unsigned sealers_count;
+        char **takeover_keys; /* public keys as text; empty: the recovery keys */
+        unsigned takeover_keys_count;
         char **preferred_zones; /* where the leader should be, the best zone first */
         unsigned preferred_zones_count;
         unsigned zone_failure_tolerance;

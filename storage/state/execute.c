@@ -97,16 +97,6 @@ static bool is_promotion(const Strongroom__Command *command)
            command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION;
 }
 
-/* Returns the cluster whose last changes the valid @command abandons, or 0. */
-static uint64_t abandoned_cluster(const Strongroom__Command *command)
-{
-    const Strongroom__ClusterChange *change = command->cluster;
-    if (is_promotion(command)) {
-        return sr_lineage_last(change->promotion)->from_cluster_id;
-    }
-    return change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS ? change->dismiss : 0;
-}
-
 static uint64_t membership_epoch(const struct sr_store *store)
 {
     const struct sr_system_record *membership = store->system_records[SR_SYSTEM_MEMBERSHIP];
@@ -124,7 +114,9 @@ static int apply_cluster(struct sr_store *store, const Strongroom__Command *comm
     if (membership_epoch(store) == before) {
         return SR_OK;
     }
-    uint64_t abandoned_id = abandoned_cluster(command);
+    /* A promotion abandons the last changes of its predecessor. */
+    uint64_t abandoned_id =
+        is_promotion(command) ? sr_lineage_last(command->cluster->promotion)->from_cluster_id : 0;
     SR_TRY(sr_erasure_apply_membership(store, hash, abandoned_id, err));
     return abandoned_id != 0 ? sr_policy_restart_actions(store, command->wall_ms, err) : SR_OK;
 }

@@ -38,6 +38,7 @@ struct sr_file_target {
     struct sr_target base;
     char dir[PATH_MAX];
     struct sr_rate rate;
+    uid_t owner; /* of what it creates; 0: the process */
 };
 
 static inline struct sr_file_target *sr_file_target_of(struct sr_target *target)
@@ -163,17 +164,34 @@ static int step_failed(int parent, const char *component, struct sr_err *err)
     return sr_err_errno(err, errno_status(failed), failed, "its directory");
 }
 
-/* Open directory @component in @parent. */
-static int step(int parent, const char *component, bool make, int *ret_fd, struct sr_err *err)
+static int give_to_owner(struct sr_target *target, int fd, struct sr_err *err)
 {
-    if (make && mkdirat(parent, component, 0700) != 0 && errno != EEXIST) {
+    uid_t owner = sr_file_target_of(target)->owner;
+    return owner == 0 || fchown(fd, owner, (gid_t)-1) == 0 ? SR_OK
+                                                           : sr_file_fail(err, "set its owner");
+}
+
+/* Open directory @component in @parent. */
+static int step(struct sr_target *target, int parent, const char *component, bool make, int *ret_fd,
+                struct sr_err *err)
+{
+    bool is_new = make && mkdirat(parent, component, 0700) == 0;
+    if (make && !is_new && errno != EEXIST) {
         return sr_file_fail(err, "create its directory");
     }
     if (make) {
         SR_TRY(sync_dir(parent, err));
     }
-    *ret_fd = openat(parent, component, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    return *ret_fd >= 0 ? SR_OK : step_failed(parent, component, err);
+    int fd = openat(parent, component, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) {
+        return step_failed(parent, component, err);
+    }
+    if (is_new && give_to_owner(target, fd, err) != SR_OK) {
+        close(fd);
+        return err->status;
+    }
+    *ret_fd = fd;
+    return SR_OK;
 }
 
 /* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
@@ -194,7 +212,7 @@ static int open_parent(struct sr_target *target, const char *name, bool make,
          slash = strchr(name, '/')) {
         int next = -1;
         (void)snprintf(component, sizeof(component), "%.*s", (int)(slash - name), name);
-        status = step(fd, component, make, &next, err);
+        status = step(target, fd, component, make, &next, err);
         close(fd);
         fd = next;
         name = slash + 1;
@@ -234,6 +252,11 @@ static int file_put_begin(struct sr_target *target, const char *name,
     put->fd = open(put->incoming, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (put->fd < 0) {
         return sr_file_fail(err, "create a file");
+    }
+    if (give_to_owner(target, put->fd, err) != SR_OK) {
+        close(put->fd);
+        (void)unlink(put->incoming);
+        return err->status;
     }
     sr_write_behind_begin(&put->behind, put->fd, 0, false);
     *ret = &SR_TAKE(put)->base;
@@ -650,6 +673,7 @@ int sr_target_open_file(const struct sr_target_config *config, struct sr_target 
     }
     struct sr_file_target *target = sr_zalloc(sizeof(*target));
     target->base.kind = &file_kind;
+    target->owner = geteuid() == 0 ? config->file_owner : 0;
     if (config->region != NULL) {
         snprintf(target->base.region, sizeof(target->base.region), "%s", config->region);
     }

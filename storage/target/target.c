@@ -150,30 +150,33 @@ void sr_target_set_guard(struct sr_target *target, struct sr_target_guard guard)
     target->guard = guard;
 }
 
-static int run_guard(const struct sr_target *target, const char *name, struct sr_err *err)
+static int run_guard(const struct sr_target *target, struct sr_err *err)
 {
     const struct sr_target_guard *guard = &target->guard;
-    bool is_exempt = strncmp(name, SR_TARGET_OWNER_PREFIX, strlen(SR_TARGET_OWNER_PREFIX)) == 0;
-    return guard->check == NULL || is_exempt ? SR_OK
-                                             : guard->check(guard->source, guard->writer, err);
+    return guard->check == NULL ? SR_OK : guard->check(guard->source, guard->arg, err);
 }
 
 /* The caller must not mistake the guard's status for one about its own object. */
-static int check_guard(const struct sr_target *target, const char *name, struct sr_err *err)
+static int check_guard(const struct sr_target *target, struct sr_err *err)
 {
     struct sr_err cause = {0};
-    int status = run_guard(target, name, &cause);
+    int status = run_guard(target, &cause);
     if (status == SR_EXISTS || (status == SR_NOT_FOUND && target->guard.source != target)) {
         status = SR_REJECTED;
     }
-    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", cause.text);
+    /* The caller adds the title. Twice, it would push the cause out of a stored reason. */
+    size_t size = strlen(target->title);
+    bool has_title =
+        strncmp(cause.text, target->title, size) == 0 && strncmp(cause.text + size, ": ", 2) == 0;
+    return status == SR_OK ? SR_OK
+                           : sr_err_set(err, status, "%s", cause.text + (has_title ? size + 2 : 0));
 }
 
-/* Removes @name if the target got another writer during its upload. */
+/* Removes @name if its writer was superseded during its upload. */
 static int withdraw(struct sr_target *target, const char *name, struct sr_err *err)
 {
     struct sr_err cause = {0};
-    if (run_guard(target, name, &cause) != SR_EXISTS) {
+    if (run_guard(target, &cause) != SR_EXISTS) {
         return SR_OK;
     }
     (void)target->kind->remove(target, name, err);
@@ -191,7 +194,7 @@ static int begin_put(struct sr_target *target, const char *name,
         return sr_err_set(err, SR_INVALID,
                           "object lock was requested, but no lock mode is configured");
     }
-    SR_TRY(check_guard(target, name, err));
+    SR_TRY(check_guard(target, err));
     if (!options->replace) {
         struct sr_target_object existing;
         int found = target->kind->head(target, name, &existing, err);
@@ -340,7 +343,7 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
     SR_TRY_PREFIX(check_name(name, err), err, "%s: remove %s", target->title, name);
-    SR_TRY_PREFIX(check_guard(target, name, err), err, "%s: remove %s", target->title, name);
+    SR_TRY_PREFIX(check_guard(target, err), err, "%s: remove %s", target->title, name);
     SR_TRY_PREFIX(target->kind->remove(target, name, err), err, "%s: remove %s", target->title,
                   name);
     return SR_OK;
@@ -363,7 +366,7 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
     uint64_t now_ms = sr_clock_wall_ms();
     uint64_t count = 0;
     uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
-    SR_TRY_PREFIX(check_guard(target, prefix, err), err, "%s: clean", target->title);
+    SR_TRY_PREFIX(check_guard(target, err), err, "%s: clean", target->title);
     SR_TRY_PREFIX(
         target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err), err,
         "%s: clean", target->title);
@@ -411,7 +414,7 @@ int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)
     if (!writing) {
         return SR_OK;
     }
-    SR_TRY_PREFIX(check_guard(target, "", err), err, "%s", target->title);
+    SR_TRY_PREFIX(check_guard(target, err), err, "%s", target->title);
     return probe_by_writing(target, err);
 }
 

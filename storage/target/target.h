@@ -35,6 +35,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/types.h>
 
 #include "base/err.h"
 
@@ -50,8 +51,6 @@
 /* In a directory target, sr_target_clean distinguishes unfinished files of objects under this
  * prefix from all others. */
 #define SR_TARGET_KEYS_PREFIX "subjects/"
-/* Objects under this prefix determine who may write the others, so no guard applies to them. */
-#define SR_TARGET_OWNER_PREFIX "owner/"
 
 /* ---- Configuration ---- */
 
@@ -70,6 +69,9 @@ struct sr_target_config {
     const char *const *allowed_regions;
     size_t allowed_regions_count;
     uint64_t bytes_per_second; /* for uploads, and for downloads; 0: no limit */
+    /* For root: the user who gets the files that it creates in a directory, which only their owner
+     * can read. 0: they stay root's. S3 ignores it. */
+    uid_t file_owner;
 
     /* S3 only, from here on. */
     const char *endpoint; /* https://HOST[:PORT]; default https://s3.REGION.amazonaws.com. Plain
@@ -107,7 +109,8 @@ static inline struct sr_target_config sr_target_config_for_url(struct sr_target_
     if (strncmp(url, "file:", strlen("file:")) == 0) {
         config = (struct sr_target_config){.region = config.region,
                                            .allowed_regions = config.allowed_regions,
-                                           .allowed_regions_count = config.allowed_regions_count};
+                                           .allowed_regions_count = config.allowed_regions_count,
+                                           .file_owner = config.file_owner};
     }
     config.url = url;
     config.object_lock_mode = SR_TARGET_LOCK_NONE;
@@ -134,12 +137,12 @@ void sr_target_cancel(struct sr_target *target);
 
 /* A condition for modifying a target. */
 struct sr_target_guard {
-    int (*check)(struct sr_target *source, uint64_t writer, struct sr_err *err);
+    int (*check)(struct sr_target *source, const void *arg, struct sr_err *err);
     struct sr_target *source; /* borrowed; may be the guarded target */
-    uint64_t writer;
+    const void *arg;
 };
 /* From now on, each put, removal, and cleanup first runs the check, and fails with its error.
- * SR_EXISTS means that the target has another writer, and becomes SR_REJECTED. */
+ * SR_EXISTS means that the writer is superseded, and becomes SR_REJECTED. */
 void sr_target_set_guard(struct sr_target *target, struct sr_target_guard guard);
 
 struct sr_target_stats {

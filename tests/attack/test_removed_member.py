@@ -100,6 +100,6 @@ def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
     looked = backed_up.restore("--dry-run", "--signed-by", old)
     assert "THE REQUESTED SIGNER IS RETIRED" in looked.stdout and present in looked.stdout
     for revision in (before, after):
-        made = backed_up.restore("--at", str(revision), "--to", tmp_path / f"at-{revision}")
+        made = backed_up.restore("--rehearsal", "--at", str(revision), "--to", tmp_path / f"at-{revision}")
         assert made.returncode == 0, made.stderr
         assert f"revision {revision}, written at" in made.stdout

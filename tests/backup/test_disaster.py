@@ -17,6 +17,10 @@ from harness.failover import REVISION_BUMP
 from harness.runbook import Runbook
 
 
+def is_backup(name):
+    return not {"generations", "heartbeats"} & set(name.split("/"))
+
+
 class Disaster:
     """What survives the disaster: the bucket, the recovery key, and the journal of acknowledged writes."""
 
@@ -41,7 +45,7 @@ class Disaster:
             self.end = time.monotonic()
             journal.join()
         self.last_revision = max(journal.acknowledged)[0]
-        self.objects = {name: content for name, content in fleet.objects().items() if "owner/" not in name}
+        self.objects = {name: content for name, content in fleet.objects().items() if is_backup(name)}
         self.cluster_id, = {self.part(name, 0) for name in self.objects}
         self.manifests = [content for name, content in sorted(
             self.objects.items(), key=lambda one: self.part(one[0], 2))
@@ -88,7 +92,8 @@ def run_backup_command(disaster, command, *options):
 
 
 def restore_at(disaster, node, place, at):
-    output = run_backup_command(disaster, "restore", "--config", node.config_path, "--to", place, "--at", str(at))
+    output = run_backup_command(disaster, "restore", "--rehearsal", "--config", node.config_path, "--to", place,
+                                "--at", str(at))
     node.data_dir = place
     node.write_config()
     node.start()
@@ -145,7 +150,7 @@ def test_the_runbook(disaster, record_property):
     now = fleet.objects()
     assert {name: now.get(name) for name in disaster.objects} == disaster.objects
     assert any(disaster.part(name, 0) != disaster.cluster_id and disaster.part(name, 1) == "full"
-               for name in now if "owner/" not in name)
+               for name in now if is_backup(name))
 
 
 def test_point_in_time_restore(disaster, tmp_path):

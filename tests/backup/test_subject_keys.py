@@ -31,9 +31,9 @@ def investigate(fleet):
 
 
 def heartbeats(fleet):
-    """The names of all versions and delete markers of the owner object."""
+    """The names of all versions and delete markers of the current cluster's heartbeats."""
     listed = fleet.s3.ceph.client().call("GET", f"/{fleet.s3.bucket}", {"versions": ""})
-    return [key for key in listed.values("Key") if "owner/" in key]
+    return [key for key in listed.values("Key") if "heartbeats/" in key and f"-{fleet.nodes[0].stored_cluster_id()}-" in key]
 
 
 def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):

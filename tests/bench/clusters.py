@@ -380,7 +380,8 @@ class Strongroom(Cluster):
 
     def restorer(self):
         return [self.tool, "backup", "restore", "--from", f"file://{self.dir}/backups", "--recovery-key",
-                self.operator / "recovery.key", "--config", self.configure(RESTORED), "--new-policy"]
+                self.operator / "recovery.key", "--config", self.configure(RESTORED), "--new-policy",
+                "--rehearsal"]  # the measured cluster keeps running
 
     def add_member(self):
         self.call("member", "add", f"n{NEW}", "--zone", f"z{NEW}", "--peer-address", self.address(NEW, PEER),

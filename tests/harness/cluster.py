@@ -169,6 +169,7 @@ class Node:
         self.grace_period_ms = 0  # erasure.grace_period; None: the default
         self.address_overrides = None  # peer.address_overrides
         self.administrators = None  # cluster.administrators
+        self.takeover_keys = None  # cluster.takeover_keys
         self.bootstrap_delay_ms = 0
         cluster.pki.node(name, self.address)
         self.master_key_path.write_text(os.urandom(32).hex() + "\n")
@@ -227,6 +228,8 @@ class Node:
             config["bootstrap_delay"] = f"{self.bootstrap_delay_ms}ms"
         if self.administrators:
             config["administrators"] = self.administrators
+        if self.takeover_keys:
+            config["takeover_keys"] = self.takeover_keys
         if self.region:
             config["failover_operators"] = ["failover", "approver"]
         return {**config, "join": self.join} if self.join else config

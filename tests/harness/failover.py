@@ -6,12 +6,14 @@ import json
 import ssl
 import struct
 import subprocess
+import time
 
 from harness import messages
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 STATUS, PROPOSAL, DECISION, APPROVAL = range(4)  # enum sr_statement_kind
 EXIT_SUPERSEDED = 3
+STARTED_MS = time.time_ns() // 1_000_000  # constant, so that two decisions with the same voters are equal
 REVISION_BUMP = 1_000_000_000  # the first restore or promotion skips more revisions than this
 
 
@@ -89,6 +91,7 @@ def new_decision(voters, cluster_id=0x5eed):
         from_cluster_id=source.header.cluster_id, cluster_id=cluster_id, region=voters[0].region, decided_by="failover",
         term=source.term + 1_000_000, last_index=source.last_index, last_term=source.last_term,
         committed_index=source.applied_index, committed_revision=source.revision,
+        store_id=source.store_id, generation_number=source.generation_number + 1, started_ms=STARTED_MS,
         committed_audit_entry=source.audit_entry, voters=[node.status().header.member_id for node in voters])
 
 

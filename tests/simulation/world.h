@@ -73,7 +73,7 @@ enum world_bug {
     WORLD_BUG_ANY_SOURCE = 1 << 13,       /* the source of a promotion is not the most advanced */
     WORLD_BUG_ANY_MINORITY = 1 << 14,     /* a promotion needs no majority of the region */
     WORLD_BUG_REAL_REHEARSAL = 1 << 15,   /* a rehearsal is an ordinary promotion */
-    WORLD_BUG_UNGUARDED_TARGET = 1 << 16, /* writes to the target do not check its owner */
+    WORLD_BUG_UNGUARDED_TARGET = 1 << 16, /* writes to the target do not read its announcements */
     WORLD_BUG_EARLY_RESTORE = 1 << 17,    /* a restore to a time omits the writes just before it */
     WORLD_BUG_KEPT_KEYS =
         1 << 18, /* the target keeps deleted subject keys, but does not list them */

@@ -283,6 +283,7 @@ def test_commands_for_alerts(site):
 def test_disaster(site):
     for node in site.nodes:
         node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
+    site.nodes[0].run("cp -p /srv/paper /srv/spare-paper")  # the runbook destroys its key file
     follow("disaster", site.nodes[0], FROM=f"file://{TARGET}", RECOVERY_KEY="/srv/paper")
 
 
@@ -398,9 +399,9 @@ def test_change_ca_and_revoke(site):
 def test_lost_majority(site):
     for node in site.nodes:
         node.run("systemctl stop strongroom")
-    a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` rejects it
+    a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` lists a loss
     follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
-           DATA_DIR=f"{DATA}.old", MASTER_KEY=KEY)
+           DATA_DIR=f"{DATA}.old", MASTER_KEY=KEY, TAKEOVER_KEY="/srv/spare-paper")
 
 
 def test_remove_and_purge_keep_records_and_key(site):

@@ -120,8 +120,6 @@ static void add_change(struct audit_coverage *coverage, const struct sr_audit_en
     } else if (sr_bytes_equal(operation, sr_bytes_of("restore")) ||
                sr_bytes_equal(operation, sr_bytes_of("cluster.promotion"))) {
         add_gap(coverage, AUDIT_GAP_RESTORED, coverage->last_ms, entry->time_ms);
-    } else if (sr_bytes_equal(operation, sr_bytes_of("node.unfence"))) {
-        add_gap(coverage, AUDIT_GAP_RESTORED, detail_number(entry, "first_ms", 0), entry->time_ms);
     }
     uint64_t was_authenticated = audit_operations_match("audit,auth,restore", operation)
                                      ? detail_number(entry, "was_authenticated", UINT64_MAX)

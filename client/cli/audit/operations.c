@@ -15,7 +15,7 @@ static const char events[] =
     "audit.left_out,audit.read,backup.create,cluster.drain,lease.lease_time_to_live,"
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"
     "maintenance.hash_kv,maintenance.move_leader,maintenance.snapshot,node.attach,"
-    "node.certificates,node.detach,node.promotion_denied,node.reload,node.seal,node.unfence,"
+    "node.certificates,node.detach,node.promotion_denied,node.reload,node.seal,"
     "node.unseal,node.unseal_failed,pending.cancel,pending.confirm,pending.expire,pending.request";
 
 /* Methods that have an entry of their own name only if they are rejected. */

@@ -18,8 +18,6 @@
 #include "client/cli/rpc/remote.h"
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
-#include "node/failover/statement.h"
-#include "node/net/tls_signature.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/backup/summary.h"
@@ -190,18 +188,7 @@ static bool is_configured(const BackupStatus *status, const Strongroom__BackupRe
     return found;
 }
 
-static bool is_owner(const BackupStatus *status, const Strongroom__BackupRelated *related)
-{
-    bool found = false;
-    for (size_t i = 0; i < status->n_targets; i++) {
-        found |= status->targets[i]->owner_id == related->cluster_id &&
-                 strcmp(status->targets[i]->name, related->target) == 0;
-    }
-    return found;
-}
-
-/* Members report the related clusters at a target before they choose their prefix there, and
- * another owner when they see it. */
+/* Members report the related clusters at a target before their first backup there. */
 static bool knows_related(const BackupStatus *status, const struct adoption *adoption,
                           struct sr_err *err)
 {
@@ -209,24 +196,17 @@ static bool knows_related(const BackupStatus *status, const struct adoption *ado
     for (size_t i = 0; status->rehearsal == NULL && i < status->n_targets; i++) {
         const Strongroom__BackupChain *chain =
             sr_backup_chain(status->catalog, status->targets[i]->name, SR_ARCHIVE_FULL);
-        const Strongroom__V1__BackupTarget *target = status->targets[i];
-        const Strongroom__BackupRelated *owner =
-            sr_backup_related(status->catalog, target->name, target->owner_id);
-        bool is_own = status->header != NULL && target->owner_id == status->header->cluster_id;
-        if (chain == NULL ||
-            (is_own ? chain->last_sequence == 0
-                    : chain->prefix_id == 0 || owner == NULL || owner->owner_epoch == 0)) {
-            (void)sr_err_set(err, SR_AGAIN, "%s: %s", target->name,
-                             is_own ? "this cluster has no full backup there yet"
-                                    : "its owner is not known yet (if the target is lost, remove "
-                                      "it from the policy)");
+        if (chain == NULL || chain->last_sequence == 0) {
+            (void)sr_err_set(err, SR_AGAIN,
+                             "%s: this cluster has no full backup there yet (if the target is "
+                             "lost, remove it from the policy)",
+                             status->targets[i]->name);
             return false;
         }
     }
     return true;
 }
 
-/* Nothing can be adopted at a target whose owner was rejected, so that ends the wait too. */
 static bool is_handled(const BackupStatus *status, const struct adoption *adoption,
                        struct sr_err *err)
 {
@@ -242,8 +222,6 @@ static bool is_handled(const BackupStatus *status, const struct adoption *adopti
             (void)sr_err_set(err, SR_AGAIN, "%s: cluster %016" PRIx64 ": %s", related->target,
                              related->cluster_id,
                              related->error[0] != 0 ? related->error : "deleting its objects");
-        } else if (!related->adopted && is_owner(status, related)) {
-            return true;
         }
     }
     return !is_pending;
@@ -304,69 +282,13 @@ static int print_adoption(struct command_context *ctx, const struct adoption *ad
             backup_print_related(related);
         }
     }
-    return rejected == NULL || (adoption->awaits_force && !is_owner(status, rejected))
+    return rejected == NULL || adoption->awaits_force
                ? EXIT_DONE
                : output_failure(
                      ctx->command, EXIT_FAILED,
-                     is_owner(status, rejected)
-                         ? "in an exercise, go no further. If this cluster replaces that one, stop "
-                           "it, or use --take-over, which ends its backups and can stop its nodes"
-                         : "make sure that you need nothing from its backups, then use --force, "
-                           "which also stops the nodes of a predecessor",
+                     "make sure that you need nothing from its backups, then use --force",
                      "%s: cluster %016" PRIx64 " is not adopted: %s", rejected->target,
                      rejected->cluster_id, rejected->error);
-}
-
-/* Whether the adoption includes the cluster that this one was restored or recovered from, and has
- * left no target to another owner. @only: the CLUSTER argument, or 0. */
-static bool replaces_previous(const BackupStatus *status, uint64_t only)
-{
-    size_t count = status->n_previous_clusters;
-    for (size_t i = 0; i < status->catalog->n_related; i++) {
-        if (!status->catalog->related[i]->adopted &&
-            is_owner(status, status->catalog->related[i])) {
-            return false;
-        }
-    }
-    return status->header != NULL && count > 0 &&
-           (only == 0 || only == status->previous_clusters[count - 1]);
-}
-
-/* Signs that this cluster replaces its previous ones (decision 0199). Returns an exit code. */
-static int fence_previous(struct command_context *ctx, const BackupStatus *status)
-{
-    struct sr_tls_files files = {.certificate = ctx->remote.settings[SETTING_CERTIFICATE],
-                                 .private_key = ctx->remote.settings[SETTING_KEY],
-                                 .ca = ctx->remote.settings[SETTING_CA],
-                                 .key_may_be_exposed = true};
-    struct sr_tls_bundle *bundle = NULL;
-    if (files.certificate == NULL || files.private_key == NULL || files.ca == NULL) {
-        output_warning("the old nodes are not fenced, which needs --cacert, --cert, and --key");
-        return EXIT_DONE;
-    }
-    if (sr_tls_bundle_load(&files, &bundle, &ctx->err) != SR_OK) {
-        return output_failure(ctx->command, EXIT_FAILED,
-                              "run the command again with a valid certificate",
-                              "the old nodes are not fenced: %s", ctx->err.text);
-    }
-    Strongroom__Replacement replacement = STRONGROOM__REPLACEMENT__INIT;
-    Strongroom__V1__BackupAdoptRequest request = STRONGROOM__V1__BACKUP_ADOPT_REQUEST__INIT;
-    uint64_t old_id = status->previous_clusters[status->n_previous_clusters - 1];
-    replacement.cluster_id = status->header->cluster_id;
-    replacement.replaced = status->previous_clusters;
-    replacement.n_replaced = status->n_previous_clusters;
-    struct sr_statement statement = sr_statement_of_replacement(&replacement);
-    replacement.signature = sr_tls_sign(
-        bundle, (struct sr_bytes){statement.digest, sizeof(statement.digest)}, &ctx->remote.arena);
-    sr_tls_bundle_free(bundle);
-    request.replacement = &replacement;
-    (void)command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
-                       &strongroom__v1__backup_adopt_response__descriptor);
-    if (!output_is_json()) {
-        printf("cluster %016" PRIx64 " is replaced: its nodes stop when they learn of that\n",
-               old_id);
-    }
-    return EXIT_DONE;
 }
 
 static int adopt_clusters(struct command_context *ctx)
@@ -387,9 +309,6 @@ static int adopt_clusters(struct command_context *ctx)
             adoption.clusters[adoption.count++] = id;
         }
     }
-    if (adoption.count == 0 && replaces_previous(status, (uint64_t)only)) {
-        return fence_previous(ctx, status); /* a cluster without targets */
-    }
     if (adoption.count == 0 && status->rehearsal == NULL) { /* a rehearsal rejects the call */
         return output_failure(ctx->command, EXIT_FAILED,
                               "`strongroom backup status` lists the related clusters",
@@ -401,7 +320,6 @@ static int adopt_clusters(struct command_context *ctx)
     request.n_cluster_id = adoption.count;
     request.retire = option_is_set(ctx, "--retire");
     request.force = option_is_set(ctx, "--force");
-    request.take_over = option_is_set(ctx, "--take-over");
     const Strongroom__V1__BackupAdoptResponse *response =
         command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
                      &strongroom__v1__backup_adopt_response__descriptor);
@@ -415,10 +333,7 @@ static int adopt_clusters(struct command_context *ctx)
     if (status == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    int code = print_adoption(ctx, &adoption, status);
-    return code == EXIT_DONE && replaces_previous(status, (uint64_t)only)
-               ? fence_previous(ctx, status)
-               : code;
+    return print_adoption(ctx, &adoption, status);
 }
 
 /* ---- list, status, remove-target ---- */
@@ -476,20 +391,17 @@ const struct command backup_commands[] = {
         "take over an old cluster's objects at the targets",
         "Takes over the objects that related clusters, or only CLUSTER, have left at this "
         "cluster's targets: those that it was restored, recovered, or promoted from, and "
-        "others that have its subject keys or own a target. "
+        "others that have its subject keys. "
         "Their subject keys are deleted, so that erasures can complete. Their backups and "
         "audit segments then expire like this cluster's own. "
-        "Nothing is deleted until this cluster has a tested backup at the target. "
-        "After a restore or a recovery, it then fences the old cluster's nodes, even without "
-        "targets.",
+        "Nothing is deleted until this cluster has a tested backup at the target, and no "
+        "other cluster has stored a heartbeat there for a while.",
         OPTIONS(
             OPTION("--retire", "also delete their backups, after the grace period and their locks"),
             OPTION(
                 "--force",
                 "after the grace period, continue although their backups may have writes and audit "
                 "entries that this cluster lacks. Subjects that only they have become unreadable"),
-            OPTION("--take-over", "take a target although its owner may be running, and fence it "
-                                  "if this cluster was restored from it"),
             WAIT_TIMEOUT_OPTION("exit with 1 after this time; the members continue (default: 1h)")),
         REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",

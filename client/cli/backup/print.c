@@ -155,12 +155,6 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
     struct sr_backup_summary summary = sr_backup_summarize(status->catalog, target->name);
     printf("\n%s: %s%s%s\n", target->name, target->url, *target->region == 0 ? "" : ", in ",
            target->region);
-    if (status->header != NULL && target->owner_id == status->header->cluster_id) {
-        puts("  owner: this cluster");
-    } else if (target->owner_id != 0) {
-        printf("  OWNER: cluster %016" PRIx64 "; this cluster writes nothing there\n",
-               target->owner_id);
-    }
     printf("  stored: %u full backups, %u of them tested\n", summary.stored,
            summary.stored - summary.untested);
     if (summary.missing > 0) {
@@ -199,6 +193,10 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
 static void print_signer(const BackupStatus *status)
 {
     char previous[SR_FINGERPRINT_CHARS + 1];
+    if (status->generation != NULL) {
+        printf("generation: %" PRIu64 " of store %016" PRIx64 "\n", status->generation->number,
+               status->generation->store_id);
+    }
     printf("signed by: %s\n", status->fingerprint);
     sr_backup_retired_fingerprint(status->catalog, 0, previous);
     if (*previous != 0) {

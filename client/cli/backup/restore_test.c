@@ -150,7 +150,7 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
         .target = restore_test->source.targets[0],
         .subjects = restore_test->source.subjects,
         .cluster_id = restore_test->source.cluster_id,
-        .owner = &restore_test->source.owner,
+        .current = source_current(&restore_test->source),
         .fingerprint = restore_test->source.signed_by,
         .keys = {.recovery_private = restore_test->source.key},
         .work = work,

@@ -133,25 +133,23 @@ static int resolve_target(const struct source *source, const struct sr_config *c
     return SR_OK;
 }
 
-int source_open_target(const struct source *source, struct sr_target **ret, struct sr_err *err)
+int source_open_target(struct source *source, struct sr_target **ret, struct sr_err *err)
 {
-    struct sr_target_config target = {0};
     sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
-    SR_TRY(resolve_target(source, source->config, &target, err));
-    return sr_target_open(&target, ret, err);
+    SR_TRY(resolve_target(source, source->config, &source->settings, err));
+    return sr_target_open(&source->settings, ret, err);
 }
 
 static int open_subjects(const struct command_context *ctx, struct source *source,
                          struct sr_err *err)
 {
-    struct sr_target_config target = {0};
-    SR_TRY(resolve_target(source, source->config, &target, err));
     const struct sr_config_target *found = find_target(source, source->config);
     const char *url =
         option_text(ctx, "--keys-from", found != NULL ? found->subject_keys_url : NULL);
+    source->keys_url = url;
     const char *key_path = option_text(ctx, "--keys-recovery-key", NULL);
     if (url != NULL) {
-        struct sr_target_config keys_config = sr_target_config_for_url(target, url);
+        struct sr_target_config keys_config = sr_target_config_for_url(source->settings, url);
         SR_TRY(sr_target_open(&keys_config, &source->subjects.target, err));
     }
     int status = SR_OK;
@@ -170,17 +168,20 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
     if (key_path != NULL) {
         SR_TRY(sr_recovery_private_read(key_path, &source->key, err));
     }
+    SR_TRY(resolve_target(source, source->config, &source->settings, err));
     while (source->count < count) {
         SR_TRY(source_open_target(source, &source->targets[source->count], err));
         source->count++;
     }
     SR_TRY(open_subjects(ctx, source, err));
     if (source->count > 0) {
-        struct sr_target *keys = source->subjects.target;
-        struct sr_err ignored = {0};
-        (void)sr_owner_read(keys != NULL ? keys : source->targets[0], &source->owner, &ignored);
-        source->subjects.owner_id = source->owner.current.cluster_id;
-        source->subjects.lineage = source->owner.lineage;
+        struct sr_err ignored = {0}; /* the caller's own reads report an unusable target */
+        (void)sr_announcement_read_current(source->targets[0], source->cluster_id, &source->current,
+                                           &ignored);
+    }
+    if (source->current.body != NULL) {
+        source->subjects.current_id = source->current.body->generation->cluster_id;
+        source->subjects.lineage = source->current.body->lineage;
     }
     return SR_OK;
 }
@@ -190,15 +191,20 @@ void source_close(struct source *source)
     while (source->count > 0) {
         sr_target_close(source->targets[--source->count]);
     }
-    sr_owner_close(&source->owner);
+    sr_announcement_close(&source->current);
     sr_target_close(source->subjects.target);
     sr_recovery_private_free(source->subjects_key);
     sr_recovery_private_free(source->key);
 }
 
+const Strongroom__Generation *source_current(const struct source *source)
+{
+    return source->current.body != NULL ? source->current.body->generation : NULL;
+}
+
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options)
 {
     options->cluster_id = source->cluster_id;
-    options->owner = &source->owner;
+    options->current = source_current(source);
     options->signed_by = source->signed_by;
 }

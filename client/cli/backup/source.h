@@ -31,7 +31,9 @@ struct source {
     struct sr_recovery_private *key;          /* from --recovery-key, or NULL */
     struct sr_recovery_private *subjects_key; /* from --keys-recovery-key, or NULL */
     struct sr_subject_source subjects;
-    struct sr_owner owner;                          /* zero if it could not be read */
+    struct sr_target_config settings; /* of the target */
+    const char *keys_url;             /* of the subject keys; NULL: they are with the backups */
+    struct sr_announcement current;   /* without a body if it is unknown */
     struct sr_target *targets[SOURCE_PARALLEL_MAX]; /* the same target, once per thread */
     size_t count;
 };
@@ -45,9 +47,11 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
 /* Opens the target once. Options override the settings of a configured target with the same URL.
  * The process ignores SIGPIPE from then on. SR_INVALID: not exactly one target is named. Other
  * errors are those of sr_target_open. */
-int source_open_target(const struct source *source, struct sr_target **ret, struct sr_err *err);
+int source_open_target(struct source *source, struct sr_target **ret, struct sr_err *err);
 void source_close(struct source *source);
-/* Copies the cluster ID, the owner, and the required signer to @options. */
+/* Returns the current generation at the target, or NULL if it is unknown. */
+const Strongroom__Generation *source_current(const struct source *source);
+/* Copies the cluster ID, the current generation, and the required signer to @options. */
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options);
 
 #endif

@@ -130,24 +130,24 @@ static bool write_text(FILE *out, const char *text, const char *path, struct sr_
     return sr_newfile_write(path, 0644, text, strlen(text), err) == SR_OK;
 }
 
-/* The key itself is in the policy, so that the file is valid on any machine. */
-static bool print_backup(const struct plan *plan, FILE *out, struct sr_err *err)
+static void print_backup(const struct plan *plan, const char *recovery_key, FILE *out)
 {
-    struct sr_recovery_public key;
-    char text[SR_RECOVERY_TEXT_CHARS_MAX];
-    if (sr_recovery_public_read("operator/recovery.pub", &key, err) != SR_OK) {
-        return false;
-    }
-    sr_recovery_public_format(&key, text);
-    fprintf(out, "backup:\n  recovery_keys:\n    - %s\n  targets:\n    - name: backup\n", text);
+    fprintf(out, "backup:\n  recovery_keys:\n    - %s\n  targets:\n    - name: backup\n",
+            recovery_key);
     print_field(out, "url", plan->backup);
     print_field(out, "region", plan->region);
     print_field(out, "endpoint", plan->endpoint);
-    return true;
 }
 
 static bool write_policy(const struct plan *plan, struct sr_err *err)
 {
+    /* The key itself is in the policy, so that the file is valid on any machine. */
+    struct sr_recovery_public key;
+    char key_text[SR_RECOVERY_TEXT_CHARS_MAX];
+    if (sr_recovery_public_read("operator/recovery.pub", &key, err) != SR_OK) {
+        return false;
+    }
+    sr_recovery_public_format(&key, key_text);
     char text[16384];
     FILE *out = fmemopen(text, sizeof(text), "w");
     if (out == NULL) {
@@ -156,11 +156,11 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
     fputs("# The cluster reads this once, at the bootstrap. Change it with `strongroom policy "
           "apply`.\n",
           out);
-    default_policy_print_access(out);
+    /* Without backups there are no recovery keys, but a recovery must still stop the old nodes. */
+    default_policy_print_access(plan->backup == NULL ? key_text : NULL, out);
     default_policy_print_records(&plan->policy, out);
-    if (plan->backup != NULL && !print_backup(plan, out, err)) {
-        (void)fclose(out);
-        return false;
+    if (plan->backup != NULL) {
+        print_backup(plan, key_text, out);
     }
     struct sr_policy policy = {0};
     bool is_valid =

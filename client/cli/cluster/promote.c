@@ -177,8 +177,8 @@ static int run_steps(struct promote *promote)
         if (step.action == SR_FAILOVER_REJECT) {
             survey_warn_of_missing(&promote->survey, "");
             return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md",
-                                  "%s%s%s", step.reason, step.owner != NULL ? ". It is " : "",
-                                  step.owner != NULL ? step.owner : "");
+                                  "%s%s%s", step.reason, step.referent != NULL ? ". It is " : "",
+                                  step.referent != NULL ? step.referent : "");
         }
         if (promote->survey.result.now_ms >= limit_ms) {
             survey_warn_of_missing(&promote->survey, "");

@@ -50,8 +50,8 @@ static const char *find_obstacle(struct sr_failover_survey survey, struct sr_fai
     survey.now_ms += SETTLED_MS;
     struct sr_failover_step step = sr_failover_plan(run, &survey, &arena);
     sr_arena_close(&arena);
-    if (step.owner != NULL) {
-        (void)snprintf(text, SR_ERR_TEXT_MAX, "%s. It is %s", step.reason, step.owner);
+    if (step.referent != NULL) {
+        (void)snprintf(text, SR_ERR_TEXT_MAX, "%s. It is %s", step.reason, step.referent);
         return text;
     }
     if (step.action != SR_FAILOVER_CALL) {

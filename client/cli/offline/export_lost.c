@@ -220,10 +220,11 @@ static int fetch_successor(struct lost *lost)
 {
     struct command_context *ctx = lost->ctx;
     Strongroom__V1__FailoverStatusRequest request = STRONGROOM__V1__FAILOVER_STATUS_REQUEST__INIT;
-    if (sr_lineage_replaced_by(lost->dir.lineage->successor, lost->dir.current_cluster_id) != 0) {
-        return sr_err_set(&lost->err, SR_REJECTED,
-                          "its cluster was replaced, not promoted: to read its last writes, run "
-                          "`strongroom cluster recover` on an isolated machine");
+    if (lost->dir.lineage->successor != NULL) {
+        return sr_err_set(
+            &lost->err, SR_REJECTED,
+            "its successor was not promoted from its cluster: to read its last writes, "
+            "run `strongroom cluster recover --rehearsal` on an isolated machine");
     }
     ctx->remote.node_config = option_text(ctx, "--node-config", option_text(ctx, "--config", NULL));
     ctx->remote.is_node_lost = true;

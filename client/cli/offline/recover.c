@@ -4,8 +4,8 @@
  * remaining data directories of one that has permanently lost its quorum. See
  * docs/operations/lost-quorum.md.
  *
- *   lock and copy each source ──► print its state ──► fail if the old cluster may be running
- *     ──► apply the log of the most recent one ──► create the new data directory
+ *   lock and copy each source ──► print its state ──► apply the log of the most recent one
+ *     ──► plan the takeover ──► create the new data directory, and announce it
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -16,8 +16,10 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "base/tree.h"
 #include "client/cli/core/command.h"
+#include "client/cli/offline/takeover.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
 #include "node/datadir/create.h"
@@ -25,8 +27,13 @@
 #include "node/datadir/from_recovery_source.h"
 #include "node/datadir/lineage_file.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/policy/policy_state.h"
 
 struct recover {
+    const struct command_context *ctx;
     const char *config_path;
     struct sr_config *config;
     char *dirs[SR_MEMBERS_MAX];
@@ -35,7 +42,11 @@ struct recover {
     size_t source_count; /* the number of --from-dir options */
     size_t opened;       /* how many of them must be closed */
     bool report_only;
-    bool confirmed_gone;               /* --i-know-they-are-gone */
+    uint64_t rehearsal_ms; /* as in struct sr_recovery */
+    /* The highest generation in the lineage file of any source; number 0: none. */
+    Strongroom__Generation newest;
+    struct sr_policy_cache old_policy; /* of the most recent source; the takeover borrows from it */
+    struct takeover takeover;
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
@@ -53,14 +64,18 @@ static const char *date_text(uint64_t ms, char out[64])
     return out;
 }
 
-/* A promotion starts another cluster in the same directory. */
-static int read_current_cluster(const struct sr_recovery_source *source, uint64_t *ret_id,
-                                struct sr_err *err)
+/* A promotion starts another cluster in the same directory, and a fenced one names its successor.
+ */
+static int read_lineage(struct recover *recover, const struct sr_recovery_source *source,
+                        uint64_t *ret_cluster_id)
 {
     SR_AUTO_PTR(sr_lineage_file_free) Strongroom__V1__LineageFile *file = NULL;
-    SR_TRY(sr_lineage_file_read(source->dir, &file, err));
+    SR_TRY(sr_lineage_file_read(source->dir, &file, &recover->err));
     const Strongroom__Promotion *promotion = sr_lineage_last(file->lineage);
-    *ret_id = promotion != NULL ? promotion->cluster_id : source->cluster_id;
+    *ret_cluster_id = promotion != NULL ? promotion->cluster_id : source->cluster_id;
+    Strongroom__Generation newest =
+        sr_generation_of_lineage(file->successor != NULL ? file->successor : file->lineage);
+    recover->newest = newest.number > recover->newest.number ? newest : recover->newest;
     return SR_OK;
 }
 
@@ -104,7 +119,7 @@ static void print_best_source(const struct recover *recover, const struct sr_rec
     }
 }
 
-/* Terms order only the logs of one cluster: a promotion that was undone has the highest. */
+/* Terms order only the logs of one cluster: a promotion that was a mistake has the highest. */
 static int open_sources(struct recover *recover)
 {
     uint64_t clusters[SR_MEMBERS_MAX] = {0};
@@ -114,7 +129,7 @@ static int open_sources(struct recover *recover)
         recover->opened = i + 1; /* it must be closed even if opening fails */
         SR_TRY(sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
                                        &recover->sources[i], &recover->err));
-        SR_TRY(read_current_cluster(&recover->sources[i], &clusters[i], &recover->err));
+        SR_TRY(read_lineage(recover, &recover->sources[i], &clusters[i]));
         print_source(&recover->sources[i], clusters[i]);
     }
     for (size_t i = 1; i < recover->source_count; i++) {
@@ -130,25 +145,41 @@ static int open_sources(struct recover *recover)
 
 /* ---- Recovery ---- */
 
-static void print_line(const char *text)
+static void add_sign_of_life(void *arg, const char *text)
 {
-    progress_clear();
-    fprintf(stderr, "strongroom recover: %s\n", text);
+    losses_add(arg, "if its nodes can run, start them instead",
+               "the old cluster may be running: %s", text);
 }
 
-static int check_old_cluster_down(struct recover *recover)
+/* @best has applied its log, so it has the last policy and signing key. */
+static int plan_takeover(struct recover *recover, const struct sr_recovery_source *best)
 {
-    if (sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
-                                       print_line) == 0) {
-        return SR_OK;
+    struct takeover *takeover = &recover->takeover;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(best->store);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(best->store);
+    char text[SR_GENERATION_TEXT_BYTES];
+    if (recover->rehearsal_ms != 0 || membership->rehearsal != NULL) {
+        return SR_OK; /* a copy of a rehearsal is one too */
     }
-    if (recover->confirmed_gone) {
-        print_line("continuing because of --i-know-they-are-gone");
-        return SR_OK;
+    sr_policy_cache_refresh(&recover->old_policy, best->store);
+    bool has_policy = recover->old_policy.version > 0;
+    struct takeover_parent parent = {
+        .generation = sr_generation_of(membership, membership->lineage, best->cluster_id),
+        .revision = sr_store_revision(best->store),
+        .signing_key = sr_bytes_from(catalog->public_key),
+        .policy_ms = best->written_ms,
+        .policy = has_policy ? &recover->old_policy.policy : NULL};
+    SR_TRY(takeover_read_keys(takeover, recover->ctx, NULL, &recover->err));
+    if (sr_generation_is_higher(&recover->newest, &parent.generation)) {
+        parent.superseded_by = recover->newest;
+        losses_add(&takeover->losses, NULL,
+                   "the disks show that %s has taken over since: its changes are not included",
+                   sr_generation_text(&recover->newest, text));
     }
-    return sr_err_set(&recover->err, SR_REJECTED,
-                      "the old cluster may be running: start its nodes, or make sure that none of "
-                      "them can ever run again and use --i-know-they-are-gone");
+    sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
+                                   add_sign_of_life, &takeover->losses);
+    return takeover_plan(takeover, recover->ctx, recover->config, recover->destination.owner,
+                         &parent, &recover->err);
 }
 
 static int make_cluster(struct recover *recover)
@@ -160,12 +191,15 @@ static int make_cluster(struct recover *recover)
     if (recover->report_only) {
         return SR_OK;
     }
-    SR_TRY(check_old_cluster_down(recover));
+    SR_TRY(sr_destination_check(&recover->destination, &recover->err)); /* before any consent */
     SR_TRY(sr_recovery_source_replay(best, &recover->err));
+    SR_TRY(plan_takeover(recover, best));
+    struct sr_recovery recovery = {.takeover = takeover_for_create(&recover->takeover),
+                                   .rehearsal_ms = recover->rehearsal_ms};
     struct sr_recovered created;
     progress_show("creating the new cluster");
-    SR_TRY(
-        sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err));
+    SR_TRY(sr_recover_create(recover->config, best, &recover->destination, &recovery, &created,
+                             &recover->err));
     output_result(
         json_pack("{ss so so sI}", "type", "created", "member", sr_json_id(created.member_id),
                   "cluster", sr_json_id(created.cluster_id), "revision",
@@ -194,6 +228,8 @@ static int recover_cluster(struct recover *recover)
     }
     progress_show("copying and checking the data directories");
     int status = recover_from_sources(recover);
+    takeover_close(&recover->takeover);
+    sr_policy_cache_close(&recover->old_policy);
     for (size_t i = 0; i < recover->opened; i++) {
         sr_recovery_source_close(&recover->sources[i]);
     }
@@ -231,7 +267,8 @@ static int run_recover(struct command_context *ctx)
     recover.config_path = option_text(ctx, "--config", NULL);
     recover.config = command_config(ctx);
     recover.report_only = option_is_set(ctx, "--report");
-    recover.confirmed_gone = option_is_set(ctx, "--i-know-they-are-gone");
+    recover.rehearsal_ms = option_is_set(ctx, "--rehearsal") ? sr_clock_wall_ms() : 0;
+    recover.ctx = ctx;
     return recover_cluster(&recover) == SR_OK
                ? EXIT_DONE
                : output_failure(ctx->command, EXIT_FAILED,
@@ -243,8 +280,9 @@ const struct command recover_commands[] = {
             "create a new cluster from the disks of one that lost its quorum",
             "Creates the first member of a new cluster from the remaining data directories of a "
             "cluster that has permanently lost its quorum. It uses the most recent one, and only "
-            "locks and reads them. The new cluster has a different ID, so old members can join it "
-            "only as new members.",
+            "locks and reads them. The new cluster takes over: the old nodes stop for good when "
+            "they learn of it, and can "
+            "join it only as new members. This also undoes a takeover that was a mistake.",
             OPTIONS(OPTION("--config FILE",
                            "the configuration of the new node; its data_dir must not exist, and "
                            "needs space beside it for a copy of each source",
@@ -253,8 +291,6 @@ const struct command recover_commands[] = {
                            "the data directory and master key of an old member; list all that "
                            "remain. DIR=command:TEXT gets the key from a command",
                            .is_required = true, .max_count = SR_MEMBERS_MAX),
-                    OPTION("--report", "only print what each directory contains"),
-                    OPTION("--i-know-they-are-gone",
-                           "continue although an old member appears to be running; if one is, two "
-                           "clusters with different data will exist"))),
+                    OPTION("--report", "only print what each directory contains")),
+            takeover_options),
     {0}};

@@ -4,8 +4,8 @@
  * backups. It needs nothing from the old cluster but a recovery key. See
  * docs/operations/disaster.md.
  *
- *   read the manifests ──► print a plan ──► download the missing archives
- *     ──► build the data directory in DATA_DIR.restoring ──► rename it
+ *   read the manifests ──► print a plan ──► plan the takeover ──► download the missing archives
+ *     ──► build the data directory in DATA_DIR.restoring ──► announce it ──► rename it
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,12 +24,13 @@
 #include "client/cli/backup/restore_print.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
+#include "client/cli/offline/takeover.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
-#include "node/backup/owner_lookup.h"
 #include "node/datadir/create.h"
 #include "node/datadir/from_backup.h"
-#include "storage/backup/owner.h"
+#include "proto/message.h"
+#include "proto/shared.h"
 #include "storage/backup/restore/newest_users.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 
@@ -37,8 +38,6 @@
 #define RESTORE_EXCLUDED_MAX 64
 /* The default number of concurrent downloads. Most objects are small, so latency dominates. */
 #define PARALLEL 8
-/* How long the other targets have for their first response. */
-#define LOOKUP_MS 5000
 
 struct restore {
     struct source source;
@@ -51,6 +50,8 @@ struct restore {
     bool dry_run;
     bool keeps_old_users;
     struct sr_newest_users newest_users; /* of the plan */
+    struct sr_policy old_policy;         /* of the newest backup; the takeover borrows from it */
+    struct takeover takeover;
     struct sr_config *config;
     struct sr_plan *plan;
     struct sr_destination destination; /* of data_dir */
@@ -104,9 +105,9 @@ static int check_subject_keys(struct restore *restore)
         restore_print_error(
             "use --keys-recovery-key FILE to specify a newer recovery key for the subject keys");
     } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        uint64_t owner_id = restore->source.subjects.owner_id;
-        if (owner_id != 0 && owner_id != restore->plan->cluster_id) {
-            restore_print_error("if the target's owner has adopted this cluster, it has the "
+        uint64_t current_id = restore->source.subjects.current_id;
+        if (current_id != 0 && current_id != restore->plan->cluster_id) {
+            restore_print_error("if the current cluster has adopted this one, it has the "
                                 "subject keys: pass its fingerprint as --keys-signed-by");
         }
         restore_print_error("use --keys-from URL to specify another location of the subject keys, "
@@ -132,14 +133,14 @@ static int fetch_newest_users(struct restore *restore)
     if (status == SR_KEY) {
         restore_print_error("use --keys-recovery-key FILE to specify a newer recovery key");
     }
-    uint64_t owner_id = restore->source.subjects.owner_id;
+    uint64_t current_id = restore->source.subjects.current_id;
     struct sr_err cause = {0};
-    if (status == SR_OK && owner_id != 0 && owner_id != restore->plan->cluster_id &&
+    if (status == SR_OK && current_id != 0 && current_id != restore->plan->cluster_id &&
         sr_newest_users_add_holds(restore->plan, &restore->source.subjects, targets_of(restore),
                                   keys, &restore->newest_users, &cause) != SR_OK) {
         output_warning("place the legal holds of cluster %016" PRIx64
                        " again, and repeat its revocations: %s",
-                       owner_id, cause.text);
+                       current_id, cause.text);
     }
     if (restore->keeps_old_users) {
         sr_buf_wipe(&restore->newest_users.users);
@@ -302,11 +303,11 @@ static void print_created(const struct restore *restore, const struct sr_restore
         output_warning("if keys were lost, hidden subjects may be readable again, and so may "
                        "erased values that are older than their pattern: repeat those erasures");
     }
-    uint64_t owner_id = restore->source.subjects.owner_id;
-    if (owner_id != 0 && owner_id != restore->plan->cluster_id) {
+    uint64_t current_id = restore->source.subjects.current_id;
+    if (current_id != 0 && current_id != restore->plan->cluster_id) {
         output_warning("repeat any erasures and cancellations of cluster %016" PRIx64
                        " that the new cluster lacks",
-                       owner_id);
+                       current_id);
     }
     print_users(restore, &staged->narrowed);
     output_result(NULL,
@@ -363,6 +364,7 @@ static int execute_plan(struct restore *restore)
         .subjects = restore->source.subjects,
         .newest_users = {restore->newest_users.users.data, restore->newest_users.users.size},
         .newest_policy = {restore->newest_users.policy.data, restore->newest_users.policy.size},
+        .takeover = takeover_for_create(&restore->takeover),
         .dest = &restore->destination,
         .fetched = restore_progress_fetch,
         .staged = restore_progress_stage,
@@ -385,66 +387,43 @@ static int execute_plan(struct restore *restore)
     return SR_OK;
 }
 
-/* A cluster that has just been lost has a recent heartbeat too, so the restore continues. */
-static void warn_of_live_owner(const struct restore *restore)
+/* Sets restore->old_policy. False: the newest backup is unreadable, which --salvage and --old-users
+ * allow, or it has no policy. */
+static bool read_old_policy(struct restore *restore)
 {
-    char text[SR_OWNER_TEXT_BYTES];
-    if (restore->rehearsal_ms == 0 && !restore->dry_run &&
-        sr_owner_is_live(&restore->source.owner, 0, sr_clock_wall_ms())) {
-        output_warning("%s may be running. If so, the restored cluster will not write to the "
-                       "target; for an exercise, use --rehearsal",
-                       sr_owner_text(&restore->source.owner, text));
+    const struct source *source = &restore->source;
+    const struct sr_manifest *newest = restore->plan->newest;
+    struct sr_archive_keyring keys = {.recovery_private = source->key};
+    SR_AUTO(sr_newest_users_close) struct sr_newest_users records = {0};
+    struct sr_err ignored = {0};
+    if (source->subjects_key != NULL && !sr_plan_can_decrypt(newest, &source->key->public_half)) {
+        keys.recovery_private = source->subjects_key;
     }
+    if (sr_newest_users_read(newest, source->targets[0], &keys, &records, &ignored) != SR_OK) {
+        return false;
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *state =
+        sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
+                         (struct sr_bytes){records.policy.data, records.policy.size});
+    return state != NULL && state->version > 0 &&
+           sr_policy_unpack(state->settings, state->n_settings, &restore->old_policy, &ignored) ==
+               SR_OK;
 }
 
-/* Sets @ret to the last revision at the configured target of @found. */
-static int read_last_revision(const struct restore *restore, const struct sr_owner_result *found,
-                              int64_t *ret, struct sr_err *err)
+static int plan_takeover(const struct command_context *ctx, struct restore *restore)
 {
-    struct source other = {
-        .config = restore->config, .target = found->target, .ignore_rate_limit = true};
-    struct sr_restore_options options = {.cluster_id = restore->source.cluster_id,
-                                         .owner = &found->owner,
-                                         .signed_by = restore->source.signed_by,
-                                         .salvage = true};
-    struct sr_target *target = NULL;
-    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
-    SR_TRY(source_open_target(&other, &target, err));
-    int status = sr_plan_create(target, &options, &plan, err);
-    sr_target_close(target);
-    *ret = plan->newest_revision;
-    return status;
-}
-
-/* The source may have missed the last writes, legal holds, and erasures. During a rehearsal, the
- * targets advance all the time. */
-static void warn_of_later_backups(const struct restore *restore)
-{
-    const struct sr_config_backup *backup =
-        restore->config != NULL ? restore->config->backup : NULL;
-    if (backup == NULL || backup->targets_count < 2 || restore->rehearsal_ms != 0) {
-        return;
-    }
-    SR_AUTO(sr_owner_lookup_close) struct sr_owner_lookup lookup = {0};
-    sr_owner_lookup(backup, LOOKUP_MS, &lookup);
-    for (unsigned i = 0; i < lookup.count; i++) {
-        struct sr_owner_result *found = &lookup.results[i];
-        int64_t revision = 0;
-        if (restore->source.target != NULL
-                ? strcmp(found->target, restore->source.target) == 0
-                : sr_target_same_url(backup->targets[i].url, restore->source.flags.url)) {
-            continue;
-        }
-        if (found->err.status != SR_OK ||
-            read_last_revision(restore, found, &revision, &found->err) != SR_OK) {
-            output_warning("cannot check whether target %s has later backups: %s", found->target,
-                           found->err.text);
-        } else if (revision > restore->plan->newest_revision) {
-            output_warning("target %s has later backups, up to revision %" PRId64
-                           ": restore from it, or its writes, holds, and erasures are lost",
-                           found->target, revision);
-        }
-    }
+    const struct sr_plan *plan = restore->plan;
+    const Strongroom__Generation *generation = plan->full[plan->full_count - 1]->body->generation;
+    struct takeover_parent parent = {
+        .generation = generation != NULL ? *generation : sr_generation_first(plan->cluster_id),
+        .revision = plan->newest_revision,
+        .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
+        .policy_ms = plan->newest->body->started_ms,
+        .policy = read_old_policy(restore) ? &restore->old_policy : NULL};
+    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
+    takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
+    return takeover_plan(&restore->takeover, ctx, restore->config, restore->destination.owner,
+                         &parent, &restore->err);
 }
 
 static int replan(struct restore *restore)
@@ -456,6 +435,18 @@ static int replan(struct restore *restore)
     return execute_plan(restore);
 }
 
+static int take_over(const struct command_context *ctx, struct restore *restore)
+{
+    if (restore->rehearsal_ms == 0) {
+        SR_TRY(plan_takeover(ctx, restore));
+    }
+    int status = execute_plan(restore);
+    while (restore->needs_replan) {
+        status = replan(restore);
+    }
+    return status;
+}
+
 static int restore_cluster(struct command_context *ctx, struct restore *restore)
 {
     int status = source_open(ctx, &restore->source,
@@ -465,17 +456,12 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     if (restore->config != NULL) {
         SR_TRY(find_destination(restore));
     }
-    warn_of_live_owner(restore);
     SR_TRY(make_plan(restore));
-    warn_of_later_backups(restore);
     if (restore->dry_run) {
         return SR_OK;
     }
     SR_TRY(lock_work_dir(restore));
-    status = execute_plan(restore);
-    while (restore->needs_replan) {
-        status = replan(restore);
-    }
+    status = take_over(ctx, restore);
     if (status != SR_OK && restore->lock_fd >= 0) {
         unlock_work_dir(restore);
     }
@@ -531,6 +517,8 @@ static int run_restore(struct command_context *ctx)
     if (restore.lock_fd >= 0) {
         close(restore.lock_fd);
     }
+    takeover_close(&restore.takeover);
+    sr_policy_close(&restore.old_policy);
     sr_newest_users_close(&restore.newest_users);
     sr_plan_free(restore.plan);
     source_close(&restore.source);
@@ -545,14 +533,12 @@ const struct command restore_commands[] = {
         "backup restore", "", run_restore, "create a new cluster from backups",
         "Creates the first member of a new cluster from the backups of an old one. The other nodes "
         "of its cluster.members join it when they start with empty data directories. The new "
-        "cluster has a different ID, so no old member can rejoin it. If the "
+        "cluster takes over: the old nodes stop for good when they learn of it. If the "
         "restore is interrupted, run the same command again: it reuses what it has downloaded.\n"
         "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
         OPTIONS(
             OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
             OPTION("--config FILE", "the configuration of the new node, whose data_dir is created"),
-            OPTION("--rehearsal",
-                   "create a cluster that never writes to a target, and measures its RTO and RPO"),
             OPTION("--new-policy",
                    "start with cluster.initial_policy instead of the policy in the backup"),
             OPTION("--to DIR", "create DIR instead of data_dir"),
@@ -560,7 +546,8 @@ const struct command restore_commands[] = {
                    "restore to this revision, or to a time such as 2026-11-23T04:05:06Z"),
             OPTION("--known REVISION", "fail if the backups do not reach this revision",
                    .max = INT64_MAX),
-            OPTION("--dry-run", "only print the plan; needs no key or configuration"),
+            OPTION("--dry-run",
+                   "only print which backups it would restore; needs no key or configuration"),
             OPTION("--salvage", "skip corrupt archives, and restore the rest"),
             OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
                                    "were erased since may reappear, and must be erased again"),
@@ -573,5 +560,5 @@ const struct command restore_commands[] = {
                    "download N objects at a time (default: 8); each connection loads credentials, "
                    "so use 1 if they are typed",
                    .min = 1, .max = SOURCE_PARALLEL_MAX)),
-        SOURCE_OPTIONS),
+        takeover_options, SOURCE_OPTIONS),
     {0}};

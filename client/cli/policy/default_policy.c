@@ -109,11 +109,13 @@ static void print_storage(const struct default_policy *policy, FILE *out)
     }
 }
 
-void default_policy_print_access(FILE *out)
+void default_policy_print_access(const char *takeover_key, FILE *out)
 {
-    fputs("cluster:\n"
-          "  administrators: [root, officer]\n"
-          "auth:\n"
+    fputs("cluster:\n  administrators: [root, officer]\n", out);
+    if (takeover_key != NULL) {
+        fprintf(out, "  takeover_keys:\n    - %s\n", takeover_key);
+    }
+    fputs("auth:\n"
           "  required: true\n"
           "  password_min_length: 12\n"
           "  password_min_classes: 3\n",
@@ -148,7 +150,7 @@ static int generate(struct command_context *ctx)
     if (default_policy_parse(ctx, true, &policy) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    default_policy_print_access(stdout);
+    default_policy_print_access(NULL, stdout);
     default_policy_print_records(&policy, stdout);
     return EXIT_DONE;
 }

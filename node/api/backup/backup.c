@@ -13,7 +13,7 @@
 #include "node/status/backups.h"
 #include "proto/backup_service.pb-c.h"
 #include "proto/command.h"
-#include "proto/lineage.h"
+#include "proto/generation.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -49,8 +49,9 @@ static void handle_backup_status(struct sr_api *api, struct sr_call *call,
     sr_backup_status_build(api->env->cluster_id, catalog, &view, &status);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
     status.response.rehearsal = membership->rehearsal;
-    status.response.previous_clusters = membership->previous_clusters;
-    status.response.n_previous_clusters = membership->n_previous_clusters;
+    Strongroom__Generation generation =
+        sr_generation_of(membership, api->env->lineage, api->env->cluster_id);
+    status.response.generation = &generation;
     api_reply(api, call, 0, &status.response.base);
 }
 
@@ -132,31 +133,11 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     api_propose(api, call, &command);
 }
 
-static void propose_replacement(struct sr_api *api, struct sr_call *call,
-                                Strongroom__Replacement *replacement)
-{
-    if (!sr_replacement_is_valid(replacement) || replacement->cluster_id != api->env->cluster_id) {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT,
-                     "strongroom: replacement: is of another cluster, or its certificate chain is "
-                     "too large");
-        return;
-    }
-    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(REPLACEMENT, replacement, replacement);
-    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
-    sr_log(SR_LOG_INFO, "audit", "fencing of the previous clusters requested", "actor=\"%s\"",
-           call->actor);
-    api_propose(api, call, &command);
-}
-
 static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__BackupAdoptRequest *request =
         (const Strongroom__V1__BackupAdoptRequest *)message;
     if (is_rehearsal(api, call)) {
-        return;
-    }
-    if (request->replacement != NULL) {
-        propose_replacement(api, call, request->replacement);
         return;
     }
     if (request->n_cluster_id == 0 || request->n_cluster_id > SR_BACKUP_RELATED_MAX) {
@@ -169,12 +150,11 @@ static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, Protob
     adopt.n_cluster_id = request->n_cluster_id;
     adopt.retire = request->retire;
     adopt.forced = request->force;
-    adopt.take_over = request->take_over;
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(ADOPT, adopt, &adopt);
     Strongroom__Command command = SR_COMMAND(BACKUP, backup, &change);
     sr_log(SR_LOG_INFO, "audit", "adoption of related clusters requested",
-           "actor=\"%s\" retire=%d forced=%d take_over=%d", call->actor, request->retire != 0,
-           request->force != 0, request->take_over != 0);
+           "actor=\"%s\" retire=%d forced=%d", call->actor, request->retire != 0,
+           request->force != 0);
     api_propose(api, call, &command);
 }
 

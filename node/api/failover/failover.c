@@ -47,31 +47,31 @@ static uint32_t count_ready_voters(struct sr_api *api)
 }
 
 /* Uses what the backup threads have last read, so that no target can delay a promotion. */
-static void describe_owner(const struct sr_api_env *env, char text[SR_OWNER_TEXT_BYTES],
-                           sr_failover_status *status)
+static void describe_heartbeat(const struct sr_api_env *env, char text[SR_HEARTBEAT_TEXT_BYTES],
+                               sr_failover_status *status)
 {
     struct sr_backup_scheduler_view view = {0};
     if (env->backup_status != NULL) {
         env->backup_status(env->arg, &view);
     }
     for (unsigned i = 0; i < view.count; i++) {
-        const struct sr_owner_summary *owner = &view.targets[i].owner;
-        if (owner->cluster_id == env->cluster_id &&
-            owner->backed_up_revision > status->backed_up_revision) {
-            status->backed_up_revision = owner->backed_up_revision;
+        const struct sr_heartbeat *heartbeat = &view.targets[i].announcer.newest;
+        if (heartbeat->cluster_id == env->cluster_id &&
+            heartbeat->backed_up_revision > status->backed_up_revision) {
+            status->backed_up_revision = heartbeat->backed_up_revision;
         }
-        if (owner->heartbeat_ms > status->heartbeat_ms) {
-            status->owner = memcpy(text, owner->text, SR_OWNER_TEXT_BYTES);
-            status->owner_id = owner->cluster_id;
-            status->heartbeat_ms = owner->heartbeat_ms;
-            status->heartbeat_timeout_ms = owner->timeout_ms;
+        if (heartbeat->time_ms > status->heartbeat_ms) {
+            status->heartbeat = memcpy(text, heartbeat->text, SR_HEARTBEAT_TEXT_BYTES);
+            status->heartbeat_cluster_id = heartbeat->cluster_id;
+            status->heartbeat_ms = heartbeat->time_ms;
+            status->heartbeat_timeout_ms = heartbeat->timeout_ms;
         }
     }
 }
 
 /* Sets what sr_failover_describe does not. The caller releases the membership. */
 static void begin_status(struct sr_api *api, Etcdserverpb__ResponseHeader *header,
-                         char owner[SR_OWNER_TEXT_BYTES], sr_failover_status *status)
+                         char heartbeat[SR_HEARTBEAT_TEXT_BYTES], sr_failover_status *status)
 {
     etcdserverpb__response_header__init(header);
     header->cluster_id = api->env->cluster_id;
@@ -80,7 +80,7 @@ static void begin_status(struct sr_api *api, Etcdserverpb__ResponseHeader *heade
     status->header = header;
     status->time_ms = sr_clock_wall_ms();
     status->voters_ready = count_ready_voters(api);
-    describe_owner(api->env, owner, status);
+    describe_heartbeat(api->env, heartbeat, status);
     SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     status->membership = sr_shared_copy(&membership->base);
     for (size_t i = 0; i < status->membership->n_members; i++) {
@@ -108,13 +108,13 @@ static void reply_status(struct sr_api *api, struct sr_call *call)
     const struct sr_api_env *env = api->env;
     Strongroom__V1__LineageFile *file = env->lineage_file(env->arg);
     Etcdserverpb__ResponseHeader header;
-    char owner[SR_OWNER_TEXT_BYTES];
+    char heartbeat[SR_HEARTBEAT_TEXT_BYTES];
     sr_failover_status status;
     struct sr_consensus_info info;
     struct sr_arena arena;
     sr_arena_init(&arena, SIZE_MAX / 2);
     sr_consensus_info(env->consensus, &info);
-    begin_status(api, &header, owner, &status);
+    begin_status(api, &header, heartbeat, &status);
     sr_failover_describe(file, &info, env->store, &status);
     sign_status(env, &status, &arena);
     status.header = NULL; /* api_reply adds it */
@@ -144,7 +144,7 @@ struct step_worker {
     struct sr_buf client;
     char actor[SR_ACTOR_BYTES_MAX + 1];
     Etcdserverpb__ResponseHeader header;
-    char owner[SR_OWNER_TEXT_BYTES];
+    char heartbeat[SR_HEARTBEAT_TEXT_BYTES];
     sr_failover_status own;
     struct sr_err err; /* valid once the thread has exited */
 };
@@ -214,7 +214,7 @@ static void start_step(struct sr_api *api, struct sr_call *call, enum sr_failove
     sr_message_append(&task->request, request);
     sr_buf_append(&task->client, call->client.data, call->client.size);
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
-    begin_status(api, &task->header, task->owner, &task->own);
+    begin_status(api, &task->header, task->heartbeat, &task->own);
     if (!api_worker_start(api, &task->worker, call, &kind)) {
         free_step(&task->worker);
     }

@@ -3,6 +3,7 @@
  * Opens further connections for subject keys, and runs requests on them.
  */
 #include "node/backup/erasure/connections.h"
+#include "node/backup/takeover/fence.h"
 
 /* Fewer calls are not worth another connection. */
 #define CALLS_PER_CONNECTION 2
@@ -24,13 +25,13 @@ static int add_connection(const struct sr_key_target *to, struct sr_err *err)
 {
     struct sr_target *backups = NULL;
     struct sr_target *keys = NULL;
-    int status = sr_backup_open_target(to->context->config, to->config, to->context->cluster_id,
-                                       &backups, &keys, err);
-    if (status != SR_OK || keys != NULL) {
+    int status = sr_backup_open_target(to->context, to->config, &backups, &keys, err);
+    if (status != SR_OK) {
         sr_target_close(backups);
+        return status;
     }
-    SR_TRY(status);
     to->more->list[to->more->count] = keys != NULL ? keys : backups;
+    to->more->guard_sources[to->more->count] = keys != NULL ? backups : NULL;
     to->more->count++;
     return SR_OK;
 }
@@ -56,6 +57,9 @@ void sr_key_connections_cancel(struct sr_key_connections *connections)
 {
     for (size_t i = 0; i < connections->count; i++) {
         sr_target_cancel(connections->list[i]);
+        if (connections->guard_sources[i] != NULL) {
+            sr_target_cancel(connections->guard_sources[i]);
+        }
     }
 }
 
@@ -63,5 +67,6 @@ void sr_key_connections_close(struct sr_key_connections *connections)
 {
     while (connections->count > 0) {
         sr_target_close(connections->list[--connections->count]);
+        sr_target_close(connections->guard_sources[connections->count]);
     }
 }

@@ -14,6 +14,8 @@
 /* Further connections to the location of a target's keys, opened when needed. Zero it at first. */
 struct sr_key_connections {
     struct sr_target *list[SR_KEY_CONNECTIONS_MAX];
+    /* Where each reads the announcements before it writes; NULL: at its own location. */
+    struct sr_target *guard_sources[SR_KEY_CONNECTIONS_MAX];
     atomic_size_t count;
 };
 

@@ -4,7 +4,8 @@
  *
  *   discover ──► count ──► adopted? ──► is it safe? ──► delete ──► count ──► report
  *
- * Only the owner of the target deletes anything (ownership.h).
+ * Nothing is deleted while another cluster of the store is running. That happens if a takeover was
+ * not signed by a key that the old cluster accepts.
  */
 #include "node/backup/related/related.h"
 
@@ -17,9 +18,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/erasure/subject_keys.h"
+#include "node/backup/takeover/fence.h"
 #include "proto/command.h"
 #include "storage/backup/manifest.h"
-#include "storage/backup/owner.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/encryption/signed.h"
 #include "storage/state/backup/related.h"
@@ -30,11 +31,11 @@
 #define REVIEW_INTERVAL_MS UINT64_C(3600000)
 
 int sr_related_open(struct sr_related_task *task, const struct sr_backup_context *context,
-                    const struct sr_config_target *config, struct sr_err *err)
+                    const struct sr_announcer *announcer, struct sr_err *err)
 {
-    *task = (struct sr_related_task){.context = context, .config = config};
-    return sr_backup_open_target(context->config, config, context->cluster_id, &task->target,
-                                 &task->separate_target, err);
+    const struct sr_config_target *config = announcer->config;
+    *task = (struct sr_related_task){.context = context, .config = config, .announcer = announcer};
+    return sr_backup_open_target(context, config, &task->target, &task->separate_target, err);
 }
 
 void sr_related_cancel(struct sr_related_task *task)
@@ -83,7 +84,7 @@ static int check_exists(const struct sr_related_task *task,
 }
 
 /* SR_AGAIN: the target lacks a reliable backup, or @keys the subject keys. The catalog does not
- * show that, as the related cluster may have deleted them while it owned the target. */
+ * show that, as the related cluster may have adopted them first. */
 static int check_restorable(const struct sr_related_task *task,
                             const Strongroom__BackupCatalog *catalog, struct sr_target *keys,
                             struct sr_err *err)
@@ -172,8 +173,8 @@ static int adopt(struct sr_related_task *task, const Strongroom__BackupCatalog *
                  struct sr_err *err)
 {
     struct sr_target *keys = task->separate_target != NULL ? task->separate_target : task->target;
-    if (sr_owner_check(keys, task->context->cluster_id, err) != SR_OK) {
-        return err->status == SR_EXISTS ? SR_AGAIN : err->status; /* it may fall silent */
+    if (!sr_announcer_summary(task->announcer).are_others_silent) {
+        return sr_err_set(err, SR_AGAIN, "another cluster of this store may still be running");
     }
     SR_TRY(check_restorable(task, catalog, keys, err));
     SR_TRY(check_nothing_is_lost(task, catalog, related, survey, err));
@@ -223,7 +224,6 @@ static bool review(struct sr_related_task *task, const Strongroom__BackupCatalog
     next.backups = is_counted && is_handled ? survey.backups : related->backups;
     next.handled = is_handled && related->adopted ? related->requests : 0;
     next.error = error;
-    next.owner_epoch = 0; /* not known here */
     sr_buf_close(&survey.full);
     bool has_news = status != SR_CLOSED && (is_counted || related->adopted);
     return has_news && report(task, &next) && is_handled;
@@ -288,8 +288,8 @@ static void discover_at(struct sr_related_task *task, const Strongroom__BackupCa
 }
 
 /* Finds other clusters with this one's subject keys, such as an abandoned restore. The uploader of
- * the keys reports an error while there are any. It does not notice an upload of a former owner
- * that was in flight during the takeover, and may have erased keys. */
+ * the keys reports an error while there are any. It does not notice an upload of a superseded
+ * cluster that was in flight during the takeover, and may have erased keys. */
 static void discover(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);

@@ -13,11 +13,13 @@
 #define SR_NODE_BACKUP_RELATED_RELATED_H
 
 #include "node/backup/context.h"
+#include "node/backup/takeover/announcer.h"
 #include "storage/backup/manifest.h"
 
 struct sr_related_task {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
+    const struct sr_announcer *announcer; /* of the same target */
     struct sr_target *target;
     struct sr_target *separate_target; /* its subject_keys_url; NULL: it has none */
     /* When each step is due, by the monotonic clock. */
@@ -28,9 +30,10 @@ struct sr_related_task {
     int64_t seen_problems;
 };
 
-/* Opens the target without connecting. Errors are those of sr_target_open. Always close @task. */
+/* Opens the target of @announcer without connecting. Errors are those of sr_target_open. Always
+ * close @task. */
 int sr_related_open(struct sr_related_task *task, const struct sr_backup_context *context,
-                    const struct sr_config_target *config, struct sr_err *err);
+                    const struct sr_announcer *announcer, struct sr_err *err);
 void sr_related_cancel(struct sr_related_task *task); /* any thread */
 void sr_related_close(struct sr_related_task *task);  /* accepts a zeroed or closed task */
 

@@ -21,6 +21,7 @@
 #include "base/thread.h"
 #include "base/tree.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
+#include "node/backup/takeover/fence.h"
 #include "proto/file_names.h"
 #include "storage/encryption/archive_key.h"
 
@@ -200,8 +201,8 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct restore_test_job *job = &tests->jobs[i];
         *job = (struct restore_test_job){.tests = tests, .config = &config->targets[i]};
-        if (sr_backup_open_target(config, job->config, tests->options.cluster_id, &job->target,
-                                  &job->subject_keys, err) != SR_OK) {
+        if (sr_backup_open_target(&tests->guard, job->config, &job->target, &job->subject_keys,
+                                  err) != SR_OK) {
             sr_target_close(job->target);
             return err->status;
         }
@@ -213,6 +214,10 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
 static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
 {
     const struct sr_restore_tests_options *options = &tests->options;
+    tests->guard = (struct sr_backup_context){.config = options->config,
+                                              .cluster_id = options->cluster_id,
+                                              .store = options->store,
+                                              .env = options->env};
     sr_path_join(tests->path, options->data_dir, SR_DIR_RESTORE_TEST);
     if (!options->is_successor) {
         SR_TRY(sr_tree_remove(tests->path, err));

@@ -34,6 +34,7 @@ struct restore_test_job {
 
 struct sr_restore_tests {
     struct sr_restore_tests_options options;
+    struct sr_backup_context guard; /* only what the check before each write needs */
     uint8_t tester_keys[SR_RECOVERY_KEYS_MAX + 1][SR_SIGNING_BYTES]; /* first the cluster's */
     size_t tester_key_count;
     char path[PATH_MAX]; /* of the scratch directory */

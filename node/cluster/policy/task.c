@@ -60,13 +60,6 @@ static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__Policy
     return min_ms;
 }
 
-bool sr_policy_awaits_dismissal(const struct sr_controller_loop_options *node)
-{
-    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
-    return node->dismissed_id != 0 &&
-           !sr_is_dismissed(membership->dismissed, membership->n_dismissed, node->dismissed_id);
-}
-
 /* Whether this node is the leader, and knows of nothing that would block a cancellation. */
 static bool can_commit(const struct sr_controller_loop_options *node,
                        const struct sr_consensus_info *info)
@@ -80,7 +73,7 @@ static bool can_commit(const struct sr_controller_loop_options *node,
 static void count_time(struct sr_policy_task *task, const struct sr_controller_loop_options *node,
                        const struct sr_consensus_info *info, uint64_t left_ms)
 {
-    if (left_ms == NOTHING_PENDING || !can_commit(node, info) || sr_policy_awaits_dismissal(node)) {
+    if (left_ms == NOTHING_PENDING || !can_commit(node, info)) {
         task->counting_term = 0;
         return;
     }

@@ -21,8 +21,5 @@ void sr_policy_task_tick(struct sr_policy_task *task,
 /* Proposes @count revocation IDs, at most SR_REVOKED_PER_COMMAND_MAX, from any voter. Blocks. */
 void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *node_name,
                                    uint64_t *ids, size_t count);
-/* Whether this node was unfenced, and the state does not show that yet. Until then, the grace
- * periods and the key holders are out of date. Any thread. */
-bool sr_policy_awaits_dismissal(const struct sr_controller_loop_options *node);
 
 #endif

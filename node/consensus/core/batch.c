@@ -191,7 +191,7 @@ void sr_core_batches_propose(struct sr_core *core)
         propose_one(core);
     }
     while (sr_core_is_leader(core) && raft_transferee(&core->raft) == 0 &&
-           !core->transfer_wait.is_waiting && !core->members.is_paused &&
+           !core->transfer_wait.is_waiting && !core->members.is_paused && !core->is_suspended &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
            batches->in_flight < core->options.entries_in_flight && has_capacity(core) &&
            sr_core_group_missing(core) == 0) {

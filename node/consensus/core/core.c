@@ -287,6 +287,16 @@ void sr_core_log_full(struct sr_core *core, bool full)
     core->log_full = full;
 }
 
+void sr_core_suspend(struct sr_core *core, bool is_suspended)
+{
+    core->is_suspended = is_suspended;
+}
+
+bool sr_core_has_seen_service(const struct sr_core *core)
+{
+    return core->has_seen_service;
+}
+
 void sr_core_state_full(struct sr_core *core, bool full)
 {
     core->state_full = full;

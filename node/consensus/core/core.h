@@ -207,6 +207,12 @@ void sr_core_op_done(struct sr_core *core, struct sr_core_op *op);
 void sr_core_task_done(struct sr_core *core, struct sr_core_task *task);
 /* Sets whether the log is waiting for disk space. Nothing is proposed while it is. */
 void sr_core_log_full(struct sr_core *core, bool full);
+/* Sets whether a leader leaves proposals and reads waiting. It still commits the empty entry of its
+ * term, so that the members apply what their logs have. */
+void sr_core_suspend(struct sr_core *core, bool is_suspended);
+/* Whether another member has reported, since @core was opened, that it leads and is not suspended.
+ */
+bool sr_core_has_seen_service(const struct sr_core *core);
 /* Sets whether the store is out of disk space. */
 void sr_core_state_full(struct sr_core *core, bool full);
 /* Submit a proposal or a read to the core, which takes ownership of it. */

@@ -90,6 +90,7 @@ static void broadcast(struct sr_core *core)
         pointers[i] = &members[i];
     }
     message.term = raft_current_term(&core->raft);
+    message.is_serving = !core->is_suspended;
     message.n_members = core->progress.count;
     message.members = pointers;
     Strongroom__Envelope envelope = SR_ENVELOPE(PROGRESS, progress, &message);
@@ -164,6 +165,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
             other->lag = (struct sr_core_lag){index, one->lag_ms, core->now_ms};
         }
     }
+    core->has_seen_service |= message->is_serving != 0;
     progress->count = message->n_members;
     progress->at_ms = core->now_ms;
     progress->known = true;

@@ -269,7 +269,7 @@ static void leader_step(struct sr_core *core)
         abort_round(core);
         reject_peers(core);
     }
-    if (sr_core_leases_delay_reads(core)) {
+    if (core->is_suspended || sr_core_leases_delay_reads(core)) {
         return;
     }
     respond_without_round(core);

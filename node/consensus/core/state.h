@@ -361,9 +361,11 @@ struct sr_core {
     bool retiring; /* this leader is to be demoted or removed: see membership.c */
     bool log_full;
     bool state_full;
-    bool ticking;     /* libraft is in its tick, so its messages are heartbeats */
-    uint64_t step_ns; /* time of the last sr_core_step */
-    uint64_t now_ms;  /* arrival time of the current input */
+    bool is_suspended;     /* see sr_core_suspend */
+    bool has_seen_service; /* see sr_core_has_seen_service */
+    bool ticking;          /* libraft is in its tick, so its messages are heartbeats */
+    uint64_t step_ns;      /* time of the last sr_core_step */
+    uint64_t now_ms;       /* arrival time of the current input */
 
     struct sr_core_peer peers[SR_CORE_PEERS_MAX]; /* excluding this node */
     size_t peer_count;

@@ -76,9 +76,9 @@ static int read_users(const struct sr_manifest *manifest, struct sr_reader group
     return copy_users(sr_archive_reader_header(reader)->kind, chunk.data, out, err);
 }
 
-static int fetch(const struct sr_manifest *newest, struct sr_target *target,
-                 const struct sr_archive_keyring *keys, struct sr_newest_users *out,
-                 struct sr_err *err)
+int sr_newest_users_read(const struct sr_manifest *newest, struct sr_target *target,
+                         const struct sr_archive_keyring *keys, struct sr_newest_users *out,
+                         struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf group = {0};
     SR_TRY_PREFIX(fetch_first_group(target, newest->body, &group, err), err,
@@ -97,7 +97,7 @@ int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
         (plan->until_ms == 0 || last->started_ms <= plan->until_ms)) {
         return SR_OK;
     }
-    return fetch(plan->newest, target, keys, out, err);
+    return sr_newest_users_read(plan->newest, target, keys, out, err);
 }
 
 int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subject_source *source,
@@ -109,7 +109,7 @@ int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subjec
     SR_AUTO(sr_newest_users_close) struct sr_newest_users later = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf merged = {0};
     SR_TRY(sr_plan_create_parallel(
-        targets, &(struct sr_restore_options){.cluster_id = source->owner_id}, &successor, err));
+        targets, &(struct sr_restore_options){.cluster_id = source->current_id}, &successor, err));
     bool is_promoted = false;
     for (size_t i = 0; !is_promoted && i < successor->full_count; i++) {
         is_promoted = sr_signers_include(successor->full[i], plan->newest->public_key);
@@ -118,9 +118,9 @@ int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subjec
         return sr_err_set(err, SR_REJECTED,
                           "its backups do not show a promotion from the restored cluster");
     }
-    SR_TRY(fetch(plan->newest, targets.list[0], &keys, &own, err));
+    SR_TRY(sr_newest_users_read(plan->newest, targets.list[0], &keys, &own, err));
     keys.recovery_private = source->key != NULL ? source->key : keys.recovery_private;
-    SR_TRY(fetch(successor->newest, targets.list[0], &keys, &later, err));
+    SR_TRY(sr_newest_users_read(successor->newest, targets.list[0], &keys, &later, err));
     SR_TRY(sr_users_narrow(sr_buf_bytes(&own.users), sr_buf_bytes(&later.users), &merged,
                            &(struct sr_users_narrowed){0}, err));
     sr_buf_wipe(&out->users);

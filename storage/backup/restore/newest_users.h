@@ -21,9 +21,14 @@ struct sr_newest_users {
 int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
                           const struct sr_archive_keyring *keys, struct sr_newest_users *out,
                           struct sr_err *err);
-/* Then adds the legal holds, retained patterns, and revocations of the cluster source->owner_id,
- * and drops the access and pending actions that it lacks. SR_REJECTED: it was not promoted from
- * that of @plan. Other errors are as above, and as for sr_plan_create. They leave @out unchanged.
+/* The same from the backup of @newest, whatever a plan restores. */
+int sr_newest_users_read(const struct sr_manifest *newest, struct sr_target *target,
+                         const struct sr_archive_keyring *keys, struct sr_newest_users *out,
+                         struct sr_err *err);
+/* After sr_newest_users_fetch, adds the legal holds, retained patterns, and revocations of the
+ * cluster source->current_id, and drops the access and pending actions that it lacks. SR_REJECTED:
+ * it was not promoted from that of @plan. Other errors are as above, and as for sr_plan_create.
+ * They leave @out unchanged.
  */
 int sr_newest_users_add_holds(const struct sr_plan *plan, const struct sr_subject_source *source,
                               struct sr_targets targets, struct sr_archive_keyring keys,

@@ -28,8 +28,8 @@
 
 #include "base/err.h"
 #include "storage/backup/manifest.h"
-#include "storage/backup/owner_object.h"
 #include "storage/backup/parallel.h"
+#include "storage/backup/takeover/announcement.h"
 
 /* The most clusters that a plan lists. There may be more under one prefix. */
 #define SR_PLAN_CLUSTERS_MAX 64
@@ -43,16 +43,16 @@ struct sr_plan_exclusion {
 
 /* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. */
 struct sr_restore_options {
-    uint64_t cluster_id;          /* which cluster; 0: the only one, or the owner */
-    const struct sr_owner *owner; /* of the target; NULL: unknown */
-    const char *signed_by;        /* fingerprint of the required signer; manifests of others are
-                                   * skipped */
-    const uint8_t *public_key;    /* the same, as SR_SIGNING_BYTES */
-    const char *target;           /* the name of this target in the configuration of the cluster */
-    int64_t revision;             /* no later than this revision */
-    uint64_t time_ms;             /* no later than the state at this time */
-    int64_t revision_min;         /* this revision is known to be backed up; less is stale */
-    uint64_t sequence;            /* start with this full backup */
+    uint64_t cluster_id;                   /* which cluster; 0: the only one, or the current one */
+    const Strongroom__Generation *current; /* as the target announces it; NULL: unknown */
+    const char *signed_by;     /* fingerprint of the required signer; manifests of others are
+                                * skipped */
+    const uint8_t *public_key; /* the same, as SR_SIGNING_BYTES */
+    const char *target;        /* the name of this target in the configuration of the cluster */
+    int64_t revision;          /* no later than this revision */
+    uint64_t time_ms;          /* no later than the state at this time */
+    int64_t revision_min;      /* this revision is known to be backed up; less is stale */
+    uint64_t sequence;         /* start with this full backup */
     /* With cluster_id and sequence: the range of incremental sequences in the catalog, so that
      * those long before the full backup are not listed. 0: list all. */
     uint64_t oldest_incremental;

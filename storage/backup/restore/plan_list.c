@@ -13,9 +13,9 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
-#include "storage/backup/owner_object.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/signers.h"
+#include "storage/backup/takeover/announcement.h"
 #include "storage/encryption/signed.h"
 
 /* One month with an incremental backup every five seconds has half a million. */
@@ -213,36 +213,35 @@ static void note_predecessors(const struct sr_planner *planner, const struct sr_
     }
 }
 
-/* Returns the owner of the target, if it has a full backup there. */
-static const struct sr_plan_cluster *find_owner(const struct sr_planner *planner)
+/* Returns the cluster of the current generation, if it has a full backup at the target. */
+static const struct sr_plan_cluster *find_current(const struct sr_planner *planner)
 {
     const struct sr_plan *plan = planner->plan;
-    const struct sr_owner *owner = planner->options->owner;
-    for (size_t i = 0; owner != NULL && owner->body != NULL && i < plan->cluster_count; i++) {
-        if (plan->clusters[i].id == owner->current.cluster_id &&
-            plan->clusters[i].full_backups > 0) {
+    const Strongroom__Generation *current = planner->options->current;
+    for (size_t i = 0; current != NULL && i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == current->cluster_id && plan->clusters[i].full_backups > 0) {
             return &plan->clusters[i];
         }
     }
     return NULL;
 }
 
-/* The owner object only informs, so any key will do. The operator checks the backup's signer. */
-static void note_owner(const struct sr_planner *planner)
+/* Without the policy, no announcement can be verified. The operator checks the backup's signer. */
+static void note_current(const struct sr_planner *planner)
 {
     struct sr_plan *plan = planner->plan;
-    const struct sr_owner *owner = planner->options->owner;
-    char text[SR_OWNER_TEXT_BYTES];
-    if (owner == NULL || owner->current.cluster_id == 0) {
+    const Strongroom__Generation *current = planner->options->current;
+    char text[SR_GENERATION_TEXT_BYTES];
+    if (current == NULL) {
         return;
     }
-    if (owner->current.cluster_id != plan->cluster_id) {
-        sr_plan_warn(plan, "%s owns the target%s: its writes are not in these backups",
-                     sr_owner_text(owner, text),
+    if (current->cluster_id != plan->cluster_id) {
+        sr_plan_warn(plan, "%s is current%s: its writes are not in these backups",
+                     sr_generation_text(current, text),
                      planner->options->cluster_id == 0 ? ", but has no full backup here yet" : "");
     } else if (plan->cluster_count > 1) {
-        sr_plan_warn(plan, "%s owns the target; --cluster selects another",
-                     sr_owner_text(owner, text));
+        sr_plan_warn(plan, "%s is current; --cluster selects another",
+                     sr_generation_text(current, text));
     }
 }
 
@@ -263,7 +262,7 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
         return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups", title);
     }
     /* Revisions and signers do not show which cluster was used last: a promotion can be undone. */
-    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_owner(planner);
+    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_current(planner);
     if (*ret == NULL) {
         return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
                           plan->cluster_count);
@@ -272,7 +271,7 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     if (plan->cluster_count > 1) {
         note_predecessors(planner, *ret);
     }
-    note_owner(planner);
+    note_current(planner);
     return SR_OK;
 }
 

@@ -167,7 +167,7 @@ static int plan_once(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
     struct sr_restore_options plan_options = {.cluster_id = options->cluster_id,
-                                              .owner = options->owner,
+                                              .current = options->current,
                                               .signed_by = options->fingerprint,
                                               .public_key = options->public_key,
                                               .target = options->target_name,

@@ -15,19 +15,19 @@
 #include "base/buf.h"
 #include "proto/archive.pb-c.h"
 #include "storage/backup/manifest.h"
-#include "storage/backup/owner_object.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
+#include "storage/backup/takeover/announcement.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/target/target.h"
 
 struct sr_restore_test_options {
     /* What to test; all borrowed. */
     struct sr_target *target;
-    uint64_t cluster_id;          /* 0: the only one at the target, or its owner */
-    const struct sr_owner *owner; /* NULL: unknown */
-    const char *target_name;      /* as the cluster's configuration names it; NULL: any */
-    const uint8_t *public_key;    /* that must have signed the manifests; NULL: any */
-    const char *fingerprint;      /* the same key, as a fingerprint */
+    uint64_t cluster_id;                   /* 0: the only one at the target, or the current one */
+    const Strongroom__Generation *current; /* as in struct sr_restore_options */
+    const char *target_name;               /* as the cluster's configuration names it; NULL: any */
+    const uint8_t *public_key;             /* that must have signed the manifests; NULL: any */
+    const char *fingerprint;               /* the same key, as a fingerprint */
     /* The full backup to test, from the catalog. Set all three, and target_name and cluster_id; a
      * missing archive then fails the test. 0: the newest one at the target. */
     uint64_t sequence;

@@ -154,13 +154,14 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
                           struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
 {
     int status = fetch_newest(source, target, needed, fingerprint, keyring, ret, err);
-    if (status != SR_NOT_FOUND || source->owner_id == 0 || source->owner_id == needed->cluster_id) {
+    if (status != SR_NOT_FOUND || source->current_id == 0 ||
+        source->current_id == needed->cluster_id) {
         return status;
     }
-    /* The signer of a promoted owner succeeds @fingerprint. That of a restored one does not. */
+    /* The signer of a promoted cluster succeeds @fingerprint. That of a restored one does not. */
     struct sr_subject_keys_name inherited = *needed;
     struct sr_err cause = {0};
-    inherited.cluster_id = source->owner_id;
+    inherited.cluster_id = source->current_id;
     status = fetch_newest(source, target, &inherited, fingerprint, keyring, ret, &cause);
     if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
         return SR_NOT_FOUND;
@@ -169,8 +170,9 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
     return status;
 }
 
-/* Gets the keys of a promoted owner, which show its later erasures and cancellations. SR_NOT_FOUND:
- * there are none, or the promotion may have lost subjects or erasures that the restore needs. */
+/* Gets the keys of a promoted successor, which show its later erasures and cancellations.
+ * SR_NOT_FOUND: there are none, or the promotion may have lost subjects or erasures that the
+ * restore needs. */
 static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_source *source,
                             struct sr_target *target, struct sr_subject_keys_name needed,
                             struct sr_archive_keyring keyring, struct sr_buf *ret,
@@ -191,7 +193,7 @@ static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_
             return SR_NOT_FOUND;
         }
     }
-    needed.cluster_id = source->owner_id;
+    needed.cluster_id = source->current_id;
     return fetch_newest(source, target, &needed, plan->fingerprint, keyring, ret, err);
 }
 

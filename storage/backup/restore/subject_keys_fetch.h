@@ -13,8 +13,9 @@ struct sr_subject_source {
     struct sr_target *target;
     const struct sr_recovery_private *key;
     const char *signed_by; /* a cluster restored from these backups */
-    uint64_t owner_id;     /* of the target, whose keys replace those that it has adopted; or 0 */
-    const Strongroom__Lineage *lineage; /* of that owner; or NULL */
+    /* The current cluster, whose keys replace those that it has adopted; 0: it is unknown. */
+    uint64_t current_id;
+    const Strongroom__Lineage *lineage; /* of that cluster; or NULL */
     bool may_be_stale;                  /* older keys are better than none */
     bool drops_keyless;                 /* skip records whose keys are lost */
 };

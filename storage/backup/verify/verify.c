@@ -557,7 +557,7 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
     struct verifier verifier = {.verify = verify,
                                 .verified = ret,
                                 .options = {.cluster_id = verify->options.cluster_id,
-                                            .owner = verify->options.owner,
+                                            .current = verify->options.current,
                                             .signed_by = verify->options.signed_by,
                                             .target = verify->options.target,
                                             .salvage = true},

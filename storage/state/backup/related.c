@@ -62,19 +62,6 @@ static Strongroom__BackupRelated *edit_related(struct next *next, char *target, 
 
 /* ---- Commands ---- */
 
-/* A request covers neither a later ownership of the target nor the backups that come with it. */
-static void record_owner(Strongroom__BackupRelated *related,
-                         const Strongroom__BackupRelated *report)
-{
-    if (report->owner_epoch != related->owner_epoch) {
-        related->owner_epoch = report->owner_epoch;
-        related->error = related->adopted ? report->error : no_text;
-        related->handled = related->requests;
-        related->adopted = related->forced = related->was_live = false;
-    }
-    related->was_live = related->was_live || report->was_live;
-}
-
 static enum sr_api_error apply_report(struct next *next, const Strongroom__BackupRelated *report)
 {
     const Strongroom__BackupChain *chain =
@@ -91,9 +78,6 @@ static enum sr_api_error apply_report(struct next *next, const Strongroom__Backu
     related->backups = report->backups;
     related->newest_ms =
         report->newest_ms > related->newest_ms ? report->newest_ms : related->newest_ms;
-    if (report->owner_epoch != 0) {
-        record_owner(related, report);
-    }
     /* A report about an earlier request has no bearing on the current one. */
     if (related->adopted && report->requests == related->requests) {
         bool is_handled = report->handled == related->requests;
@@ -118,7 +102,6 @@ static enum sr_api_error apply_adopt(struct next *next, const Strongroom__Backup
                 related->forced = related->forced || adopt->forced;
                 related->forced_until_ms =
                     adopt->forced ? adopt->forced_until_ms : related->forced_until_ms;
-                related->take_over = adopt->take_over;
                 related->error = no_text;
             }
         }

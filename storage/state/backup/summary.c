@@ -116,7 +116,6 @@ static json_t *target_json(const Strongroom__BackupCatalog *catalog,
     sr_json_set_number(json, "restorable_from_ms", target->restorable_from_ms);
     sr_json_set_number(json, "restorable_until_ms", target->restorable_until_ms);
     sr_json_set_id(json, "prefix_id", target->prefix_id);
-    sr_json_set_id(json, "owner", target->owner_id);
     sr_json_set_bool(json, "prefix_conflict", target->prefix_conflict);
     json_t *related = sr_json_set_array(json, "related");
     for (size_t i = 0; i < catalog->n_related; i++) {
@@ -141,6 +140,10 @@ json_t *sr_backup_status_json(const Strongroom__V1__BackupStatusResponse *status
             sr_backup_retired_fingerprint(status->catalog, i, fingerprint);
             json_array_append_new(retired, sr_json_string(fingerprint));
         }
+    }
+    if (status->generation != NULL) {
+        sr_json_set_id(json, "store", status->generation->store_id);
+        sr_json_set_number(json, "generation", status->generation->number);
     }
     json_t *targets = sr_json_set_array(json, "targets");
     for (size_t i = 0; i < status->n_targets; i++) {

@@ -31,7 +31,6 @@ struct membership_builder {
     Strongroom__MemberInfo switched_slots[SR_MEMBERS_MAX];
     Strongroom__AlarmInfo alarm;
     Strongroom__Rehearsal rehearsal;
-    uint64_t dismissed[SR_DISMISSED_MAX];
     uint64_t index;
     bool changed;
 };
@@ -561,34 +560,6 @@ static enum sr_api_error apply_rehearsal_serving(struct membership_builder *buil
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_dismiss(struct membership_builder *builder, uint64_t cluster_id)
-{
-    Strongroom__Membership *next = &builder->membership;
-    if (!sr_is_dismissed(next->dismissed, next->n_dismissed, cluster_id)) {
-        next->n_dismissed =
-            sr_dismiss(next->dismissed, next->n_dismissed, cluster_id, builder->dismissed);
-        next->dismissed = builder->dismissed;
-        builder->changed = true;
-    }
-    return SR_API_NONE;
-}
-
-/* The members that it fences verify the signature, with their own CAs and administrators. */
-static enum sr_api_error apply_replacement(struct membership_builder *builder,
-                                           Strongroom__Replacement *replacement)
-{
-    Strongroom__Membership *next = &builder->membership;
-    size_t count = next->n_previous_clusters;
-    if (next->rehearsal != NULL || !sr_replacement_is_valid(replacement) ||
-        replacement->signature == NULL || count == 0 || replacement->n_replaced != count ||
-        memcmp(replacement->replaced, next->previous_clusters, count * sizeof(uint64_t)) != 0) {
-        return SR_API_MEMBER_INVALID;
-    }
-    next->replacement = replacement;
-    builder->changed = true;
-    return SR_API_NONE;
-}
-
 /* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct membership_builder *builder,
@@ -617,10 +588,6 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return clear_alarm(builder, command->clear);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REHEARSAL_SERVING:
         return apply_rehearsal_serving(builder, command->rehearsal_serving);
-    case STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS:
-        return apply_dismiss(builder, command->dismiss);
-    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPLACEMENT:
-        return apply_replacement(builder, command->replacement);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
         builder->changed = builder->membership.restarting != 0 || command->restarting != 0;

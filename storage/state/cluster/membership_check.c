@@ -5,10 +5,12 @@
  */
 #include <string.h>
 
+#include "proto/generation.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
 #include "proto/member.h"
 #include "proto/rpc.pb-c.h"
+#include "storage/encryption/archive_key.h"
 #include "storage/state/cluster/cluster_command.h"
 #include "storage/state/erasure/erasure_state.h"
 
@@ -68,9 +70,10 @@ bool sr_membership_is_valid(const Strongroom__Membership *membership)
     size_t voters = 0;
     if (membership->epoch == 0 || membership->n_members > SR_MEMBERS_MAX ||
         membership->n_removed > SR_REMOVED_MAX || membership->n_alarms > SR_ALARMS_MAX ||
-        membership->n_leaving > SR_MEMBERS_MAX || membership->n_dismissed > SR_DISMISSED_MAX ||
-        !sr_lineage_is_valid(membership->lineage) ||
-        !sr_replacement_is_valid(membership->replacement)) {
+        membership->n_leaving > SR_MEMBERS_MAX || !sr_lineage_is_valid(membership->lineage) ||
+        membership->n_abandoned_clusters > SR_ABANDONED_CLUSTERS_MAX ||
+        !sr_signed_generation_is_valid(membership->restored) ||
+        (membership->parent_key.len != 0 && membership->parent_key.len != SR_SIGNING_BYTES)) {
         return false;
     }
     for (size_t i = 0; i < membership->n_members; i++) {

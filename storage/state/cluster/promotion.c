@@ -120,7 +120,9 @@ static void build(struct builder *builder, const struct sr_state *state,
     next->epoch = before->epoch + 1;
     next->previous_clusters = before->previous_clusters;
     next->n_previous_clusters = before->n_previous_clusters;
-    next->replacement = before->replacement;
+    next->abandoned_clusters = before->abandoned_clusters;
+    next->n_abandoned_clusters = before->n_abandoned_clusters;
+    next->restored = before->restored;
     build_lineage(builder, lineage);
     sr_promotion_complete(&builder->promotion, before, state->revision, state->timeline.commit_ms,
                           builder->others);
@@ -178,10 +180,13 @@ int sr_promotion_apply(struct sr_store *store, struct sr_statehash *hash,
 {
     SR_SHARED const Strongroom__Membership *before =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
     SR_AUTO_PTR(sr_free) struct builder *builder = sr_zalloc(sizeof(*builder));
     bool is_valid = is_in_its_entry(&store->apply, before, lineage);
     if (is_valid) {
         build(builder, &store->apply, before, lineage);
+        builder->membership.parent_key = catalog->public_key;
     }
     if (is_valid && sr_membership_is_valid(&builder->membership)) {
         return promote(store, hash, before, &builder->membership, err);

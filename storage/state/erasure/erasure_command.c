@@ -525,6 +525,18 @@ static bool add_pattern(struct erasure_builder *builder, char *text)
     return true;
 }
 
+static void add_abandoned_clusters(struct erasure_builder *builder)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(builder->store, SR_SYSTEM_MEMBERSHIP);
+    for (size_t i = 0; i < membership->n_abandoned_clusters; i++) {
+        uint64_t id = membership->abandoned_clusters[i];
+        if (sr_erasure_copy(&builder->state, id) == NULL) {
+            (void)sr_key_copies_add(&builder->state, STRONGROOM__KEY_COPY__KIND__CLUSTER, id);
+        }
+    }
+}
+
 /* Resets a state that comes from the cluster from which this one was created. */
 static void inherit(struct erasure_builder *builder)
 {
@@ -533,6 +545,7 @@ static void inherit(struct erasure_builder *builder)
     builder->previous[state->n_previous_clusters - 1] = state->cluster_id;
     /* That cluster may have added members and targets after it stored this state. */
     (void)sr_key_copies_add(state, STRONGROOM__KEY_COPY__KIND__CLUSTER, state->cluster_id);
+    add_abandoned_clusters(builder);
     state->inherited_revision = builder->store->apply.revision;
     state->key_index = 0;
     state->n_targets = 0;

@@ -14,7 +14,7 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
 /* Executes @command, which is a PolicyChange, or an adoption that requests a retirement. */
 int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
-/* Restarts the grace periods after a promotion or an undone fence, which may lose cancellations. */
+/* Restarts the grace periods after a promotion, which may lose cancellations. */
 int sr_policy_restart_actions(struct sr_store *store, uint64_t now_ms, struct sr_err *err);
 
 #endif

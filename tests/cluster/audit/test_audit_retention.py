@@ -12,6 +12,7 @@ from harness.audit.cluster import Chaos, configure, now, search, status, verify
 from harness.audit.report import Report
 from harness.backup.recover import RecoverySource, add, move, recover
 from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
 from harness.runbook import Runbook
@@ -102,7 +103,7 @@ def test_the_audit_log_survives_quorum_loss_and_new_members(deployment):
     left = RecoverySource(survivor)
     survivor.backup = None
     move(survivor, "recovered")
-    recovered = recover(cluster, survivor, [left], "--i-know-they-are-gone")
+    recovered = accept_losses(recover(cluster, survivor, [left], "--takeover-key", deployment.key), JUST_STOPPED)
     assert recovered.returncode == 0, recovered.stderr
     deployment.start()
     signer = status(cluster)["log"]["signed_by"]

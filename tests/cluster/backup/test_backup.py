@@ -224,7 +224,7 @@ def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluste
     lost, = {path.relative_to(backups.target).parts[0] for path in stored_files(backups)}
     for node in cluster.nodes:
         shutil.rmtree(node.data_dir)
-    shutil.rmtree(backups.target / "owner")
+    shutil.rmtree(backups.target / "heartbeats")
     cluster.bootstrap()
     shutil.copytree(backups.target / lost, backups.target / cluster.nodes[0].stored_cluster_id())
     before = stored_files(backups)

@@ -12,6 +12,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.restore import BackedUpCluster, listing
+from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, method, put, record_wipes, records, wait_complete
 from harness.erasure.investigator import Investigator
@@ -76,7 +77,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     shutil.copytree(deployment.target / old, before / old)
     verified = cluster.strongroom("backup", "verify", *source, "--recovery-key", deployment.key).stdout
     assert f"using cluster {new}, the successor of cluster {old}, which was signed by {old_signer}" in verified
-    restored = deployment.restore("--to", deployment.path / "restored")
+    restored = deployment.restore("--rehearsal", "--to", deployment.path / "restored")
     assert restored.returncode == 0 and f"source       cluster {new}" in restored.stdout, restored.stderr
     cluster.strongroom("backup", "adopt", "--retire")
     assert record_wipes(cluster) == [("cluster", "")] + [("member", name) for name in ("n1", "n2", "n3")]
@@ -91,13 +92,14 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     # An old member that reaches neither a quorum nor the new cluster stops for good.
     standby.kill()
     n3.start()
-    assert n3.wait_exit() == EXIT_SUPERSEDED and "a successor owns the target" in n3.log()
+    assert n3.wait_exit() == EXIT_SUPERSEDED and "has taken over" in n3.log()
     assert n3.run_once().returncode == EXIT_SUPERSEDED
 
     # Without a backup of the successor, the predecessor is used. A cluster that only claims to be one is not.
+    shutil.copytree(deployment.target / "generations", before / "generations")
     planned = cluster.strongroom("backup", "restore", "--dry-run", "--from", f"file://{before}", "--keys-from",
                                  deployment.url, "--drop-keyless").stdout
-    assert f"cluster {new} (" in planned and "owns the target, but has no full backup here yet" in planned
+    assert f"cluster {new} (" in planned and "is current, but has no full backup here yet" in planned
     shutil.copytree(deployment.target / new, before / ("f" * 16))
     assert "--cluster ID is required" in cluster.strongroom("backup", "restore", "--dry-run", "--from",
                                                             f"file://{before}", check=False).stderr
@@ -116,7 +118,7 @@ def catalog(node):
 
 
 @pytest.mark.parametrize("deployment", [1], indirect=True)
-def test_the_owner_object_stops_a_running_cluster_that_has_rotated_its_secret_since(deployment):
+def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_since(deployment):
     cluster, (primary, standby) = deployment.cluster, deployment.nodes
     cluster.start()
     deployment.wait_backed_up()
@@ -134,14 +136,14 @@ def test_the_owner_object_stops_a_running_cluster_that_has_rotated_its_secret_si
     standby.start()
     wait_for(standby.status, "the standby to start")
     promote(cluster, "--force", "--i-know-they-are-gone")
-    assert primary.wait_exit() == EXIT_SUPERSEDED and "a successor owns the target" in primary.log()
+    assert primary.wait_exit() == EXIT_SUPERSEDED and "has taken over" in primary.log()
 
     # A recovered cluster knows both as predecessors, but has no lineage that an old member could follow.
     [promotion] = step(standby, "Status").membership.lineage.promotions
     standby.kill()
     source = RecoverySource(standby)
     move(standby, "recovered")
-    assert recover(cluster, standby, [source], "--i-know-they-are-gone").returncode == 0
+    assert accept_losses(recover(cluster, standby, [source], "--takeover-key", deployment.key), JUST_STOPPED).returncode == 0
     standby.start()
     wait_for(standby.status, "the recovered node to start")
     found = step(standby, "Status")

@@ -75,7 +75,9 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     start = int(re.search(r"at revision (\d+), with the history that the backup has", result.stdout)[1])
     assert made["revision"] + 1000 < start < 2**53, "a repeated restore skips the revisions of the first"
     assert not node.data_dir.with_name(node.data_dir.name + ".restoring").exists()
-    assert listing(backed_up.target) == stored
+    now_stored = listing(backed_up.target)
+    assert stored.items() <= now_stored.items()
+    assert [name.split("/")[0] for name in now_stored.keys() - stored] == ["generations"] * 2
 
     result = backed_up.restore()
     assert result.returncode == 1 and "is not empty" in result.stderr, result.stderr
@@ -123,7 +125,7 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
     cluster = backed_up.cluster
     for node in others:
         node.start()
-        wait_unready(node, "owns the backup target far")
+        wait_unready(node, "has used the backup target far")
     first.start()
     for node in others:
         cluster.strongroom("member", "wait", node.name, nodes=[first])
@@ -262,8 +264,8 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     (backed_up.target / "00000000000000aa/full").mkdir(parents=True)
     for path in archive.parent.iterdir():
         shutil.copy(path, backed_up.target / "00000000000000aa/full" / path.name)
-    assert "owns the target; --cluster selects another" in backed_up.restore("--dry-run").stdout
-    shutil.rmtree(backed_up.target / "owner")
+    assert "is current; --cluster selects another" in backed_up.restore("--dry-run").stdout
+    shutil.rmtree(backed_up.target / "generations")
     assert_rejected("there are 2 clusters: specify which one")
     assert_rejected("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
     shutil.rmtree(backed_up.target / "00000000000000aa")

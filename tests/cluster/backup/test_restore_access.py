@@ -8,6 +8,7 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.audit.report_cluster import add_users, as_ann
 from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import SERVED_SINCE, accept_losses
 from harness.erasure.cluster import restore_new_cluster
 from harness.settings import configure
 
@@ -80,7 +81,8 @@ def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):
         back_up(deployment)
         standby.kill()
         cluster.nodes = [primary]
-        restore(deployment, "--cluster", original, "--at", point)
-        assert has_access() == (False, False)
-        restore(deployment, "--cluster", original, "--at", point, "--old-users")
-        assert has_access() == (True, False)
+        for options, access in ((), (False, False)), (("--old-users",), (True, False)):
+            restored = accept_losses(restore_new_cluster(deployment, "--cluster", original, "--at", point, *options), SERVED_SINCE)
+            assert restored.returncode == 0, restored.stderr
+            deployment.start()
+            assert has_access() == access

@@ -65,14 +65,14 @@ def test_a_restore_in_the_standby_region_swaps_the_roles(tmp_path):
         cluster.close()
 
 
-def test_a_second_restored_node_does_not_start(tmp_path):
+def test_a_node_of_an_earlier_restore_does_not_start(tmp_path):
     deployment = BackedUpCluster(tmp_path, size=2)
     with contextlib.closing(deployment.cluster) as cluster:
         first, second = cluster.nodes
         cluster.start()
         deployment.wait_backed_up()
         deployment.end()
-        for node in cluster.nodes:
+        for node in second, first:  # the later restore is current
             cluster.strongroom("backup", "restore", "--from", deployment.url, "--config", node.config_path,
                                "--recovery-key", deployment.key)
         first.start()

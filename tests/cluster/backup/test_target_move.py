@@ -5,6 +5,7 @@ import shutil
 from contextlib import closing
 
 from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import LATER_BACKUPS, accept_losses
 from harness.cluster import wait_for
 from harness.command import findings
 from harness.erasure.cluster import PATTERN, put
@@ -29,16 +30,17 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
         after = cluster.revision()
         cluster.strongroom("backup", "create")
 
-    def restore(*options, check=True):
+    def restore(*options):
         shutil.rmtree(node.data_dir, ignore_errors=True)
         return cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key,
-                                  "--json", *options, check=check)
+                                  "--json", *options, check=False)
 
-    def restored_revision(*options):
-        return findings(restore(*options))["created"]["restored_revision"]
+    def restored_revision(result):
+        assert result.returncode == 0, result.stderr
+        return findings(result)["created"]["restored_revision"]
 
-    assert "specify either --from" in restore(check=False).stderr and not node.data_dir.exists()
-    assert restored_revision("--from", new) == after
-    assert restored_revision("--target", "far") == before
+    assert "specify either --from" in restore().stderr and not node.data_dir.exists()
+    assert restored_revision(restore("--from", new)) == after
+    assert restored_revision(accept_losses(restore("--target", "far"), LATER_BACKUPS)) == before
     shutil.rmtree(deployment.target / "subjects")
-    assert restored_revision("--from", old, "--keys-from", new) == before
+    assert restored_revision(accept_losses(restore("--from", old, "--keys-from", new), LATER_BACKUPS)) == before

@@ -11,6 +11,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.recover import RecoverySource, add, move, recover
+from harness.backup.takeover import JUST_STOPPED, accept_losses, losses
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
@@ -48,7 +49,7 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     before = [fingerprint(one.data_dir) for one in sources]
     cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
-    made = findings(recover(cluster, first, sources, "--i-know-they-are-gone", "-o", "json"))["created"]
+    made = findings(accept_losses(recover(cluster, first, sources, "-o", "json"), JUST_STOPPED))["created"]
     assert made["revision"] > cluster.before[0]
     cluster_ids.add(first.stored_cluster_id())
     move(first, "recovered")
@@ -60,22 +61,21 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
 
     result = recover(cluster, first, sources)
     assert result.returncode == 1
-    assert "a file was changed in the last minute" in result.stderr, result.stderr
-    assert "the old cluster may be running" in result.stderr
+    assert losses(result) == [f"the old cluster may be running: {one.data_dir}: {JUST_STOPPED}" for one in sources]
     assert not first.data_dir.exists()
 
     first.data_dir.write_text("in the way")
-    result = recover(cluster, first, sources, "--i-know-they-are-gone")
+    result = recover(cluster, first, sources)
     assert result.returncode == 1 and "Not a directory" in result.stderr, result.stderr
     first.data_dir.unlink()
 
-    result = recover(cluster, first, sources, "--i-know-they-are-gone")
+    result = accept_losses(recover(cluster, first, sources), JUST_STOPPED)
     assert result.returncode == 0, result.stderr
     assert f"created {first.data_dir}" in result.stdout
     assert len(cluster_ids | {first.stored_cluster_id()}) == 3
     assert [fingerprint(one.data_dir) for one in sources] == before  # the sources are unchanged
     assert not first.data_dir.with_name("recovered.recovering").exists()
-    result = recover(cluster, first, sources, "--i-know-they-are-gone")
+    result = recover(cluster, first, sources)
     assert result.returncode == 1 and "is not empty" in result.stderr
 
     # The node is a quorum by itself and has all data, including revisions and versions.
@@ -126,10 +126,10 @@ def test_a_running_member_prevents_recovery(lost_cluster):
     with socket.create_server((third.address, third.peer_port)):
         result = recover(cluster, first, sources)
         assert result.returncode == 1
-        assert f"member address {third.peer_address} accepts connections" in result.stderr, result.stderr
+        assert f"member address {third.peer_address} accepts connections" in str(losses(result)), result.stdout
     second.start()
     wait_for(lambda: second.log().count('msg="storage open"') == 2, "the node to lock its data directory")
-    result = recover(cluster, first, [RecoverySource(second)], "--i-know-they-are-gone")
+    result = recover(cluster, first, [RecoverySource(second)])
     assert result.returncode == 1
     assert "in use by a running strongroomd" in result.stderr, result.stderr
     second.kill()
@@ -147,7 +147,7 @@ def test_the_most_recent_source_is_used(cluster):
         node.kill()
     sources = [RecoverySource(first), RecoverySource(third)]
     move(first, "recovered")
-    result = recover(cluster, first, sources, "--i-know-they-are-gone")
+    result = accept_losses(recover(cluster, first, sources), JUST_STOPPED)
     assert result.returncode == 0, result.stderr
     assert f"most recent is {third.data_dir}" in result.stdout
     cluster.nodes = [first]
@@ -171,7 +171,7 @@ def test_an_unreadable_source_is_reported(lost_cluster):
     move(first, "recovered")
     wrong = RecoverySource(second)
     wrong.data_dir = sources[0].data_dir
-    result = recover(cluster, first, [wrong], "--i-know-they-are-gone")
+    result = recover(cluster, first, [wrong])
     assert result.returncode == 1
     assert str(sources[0].data_dir) in result.stderr
     assert not first.data_dir.exists()

@@ -53,7 +53,9 @@ def test_there_is_one_default_policy(stack):
     """Helm cannot run `policy generate`, so the chart has a copy, which must not differ."""
     options = ("--audit-reads=person/", "--subjects=person/*/", "--history-days=7")
     Initialized(stack, *options)
-    assert yaml.safe_load(pathlib.Path("r/operator/policy.yaml").read_text()) == yaml.safe_load(run("policy", "generate", *options).stdout)
+    initial = yaml.safe_load(pathlib.Path("r/operator/policy.yaml").read_text())
+    del initial["cluster"]["takeover_keys"]  # a new key, because this cluster has no backups
+    assert initial == yaml.safe_load(run("policy", "generate", *options).stdout)
     default = yaml.safe_load(run("policy", "generate").stdout)
     assert default["audit"].pop("read_prefixes") == []
     assert yaml.safe_load((ROOT / "deploy/kubernetes/chart/values.yaml").read_text())["policy"] == default

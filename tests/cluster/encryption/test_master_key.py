@@ -20,6 +20,7 @@ from harness import search
 from harness.admin import metric
 from harness.audit import cluster as audited
 from harness.audit.report import Report
+from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
 from harness.runner.environment import user_program
@@ -188,8 +189,9 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
     assert node.stop() == 0
     one_node.strongroom("node", "check", "--config", node.config_path)
     survivor = node.data_dir.rename(node.dir / "survivor")
-    one_node.strongroom("cluster", "recover", "--config", node.config_path, "--from-dir", f"{survivor}=command:A=b {good}",
-                        "--i-know-they-are-gone")
+    rejected = one_node.strongroom("cluster", "recover", "--config", node.config_path, "--from-dir",
+                                   f"{survivor}=command:A=b {good}", check=False)
+    assert accept_losses(rejected, JUST_STOPPED).returncode == 0
     one_node.start()
     assert one_node.get("kept") == "yes"
 

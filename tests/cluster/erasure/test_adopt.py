@@ -6,6 +6,7 @@ import json
 from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.restore import listing
+from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cluster import wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
@@ -70,7 +71,7 @@ def test_erasures_complete_after_a_restore_and_a_recovery(deployment):  # noqa: 
     node.kill()
     source = RecoverySource(node)
     move(node, "recovered")
-    assert recover(cluster, node, [source], "--i-know-they-are-gone").returncode == 0
+    assert accept_losses(recover(cluster, node, [source], "--takeover-key", deployment.key), JUST_STOPPED).returncode == 0
     deployment.start(section)
     adopt(cluster, "--retire")
     assert not erase(cluster, "person/2/")["complete"]

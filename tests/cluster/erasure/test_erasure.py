@@ -11,6 +11,7 @@ import signal
 from harness import messages, search
 from harness.audit import cluster as audited
 from harness.backup.restore import listing
+from harness.backup.takeover import SERVED_SINCE, accept_losses
 from harness.cluster import wait_for
 from harness.encryption.seal import unseal, wait_sealed
 from harness.erasure.cluster import send  # noqa: F401
@@ -205,9 +206,9 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
         path.unlink()
     wait_complete(node, 2)
     options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
-    assert restore_new_cluster(deployment, *options, "--at", str(early)).returncode == 0
+    assert accept_losses(restore_new_cluster(deployment, *options, "--at", str(early)), SERVED_SINCE).returncode == 0
     assert records(deployment.start()) == {b"ward/1": b"ward data"}
-    assert restore_new_cluster(deployment, *options).returncode == 0
+    assert accept_losses(restore_new_cluster(deployment, *options), SERVED_SINCE).returncode == 0
     del state[b"person/1/notes"]
     assert records(deployment.start()) == state
 

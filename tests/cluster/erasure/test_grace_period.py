@@ -198,7 +198,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
 
     node.data_dir.rename(node.dir / "original")
     section = node.backup
-    assert deployment.restore("--at", str(old)).returncode == 0
+    assert deployment.restore("--rehearsal", "--at", str(old)).returncode == 0
     assert "compacted" in rejection(deployment.start(), messages.RangeRequest(key=b"person/1/old", revision=old))
     node.kill()
     shutil.rmtree(node.data_dir)

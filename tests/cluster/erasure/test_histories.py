@@ -7,7 +7,9 @@ from contextlib import closing
 
 import pytest
 
+from harness.backup.disasters import undo_takeover
 from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import LATER_BACKUPS, losses
 from harness.cluster import wait_for
 from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
 from harness.failover import promote, replicate, wait_leaderless
@@ -48,13 +50,12 @@ def fail_over(regions):
     regions.cluster.strongroom("backup", "create")
 
 
-def undo_promotion(cluster, primary, standby):
+def undo_promotion(regions, primary, standby):
     standby.kill()
-    cluster.nodes = [primary]
-    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
-    wait_for(lambda: cluster.strongroom(*unfence, check=False).returncode == 0, "the heartbeat to time out")
+    regions.cluster.nodes = [primary]
+    undo_takeover(regions, [primary])
     primary.start()
-    wait_for(lambda: "a promotion is undone" in primary.log(), "the dismissal")
+    regions.cluster.wait_ready()
 
 
 def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_other_cluster(regions):
@@ -64,17 +65,17 @@ def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_othe
     holders = record_wipes(cluster)
     purge = "purge", "later", "--reason", "misfiled", "--json"
     abandoned = json.loads(cluster.strongroom(*purge).stdout)["pending_id"]
-    undo_promotion(cluster, primary, standby)
+    undo_promotion(regions, primary, standby)
     assert status(primary).state.clock_id > clock
     assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] > abandoned
     assert holders == [("cluster", ""), ("member", primary.name)]
-    assert record_wipes(cluster) == [("cluster", "")]
+    assert record_wipes(cluster) == [("cluster", ""), ("cluster", ""), ("member", primary.name), ("member", standby.name)]
 
 
 def test_verify_and_restore_do_not_select_an_undone_promotion(regions):
     cluster, (primary, standby) = regions.cluster, regions.nodes
     fail_over(regions)
-    undo_promotion(cluster, primary, standby)
+    undo_promotion(regions, primary, standby)
     put(primary, b"after", b"")
     regions.wait_backed_up()
     primary.kill()
@@ -83,7 +84,7 @@ def test_verify_and_restore_do_not_select_an_undone_promotion(regions):
     max((regions.target / primary.stored_cluster_id()).glob("full/*.sra")).write_bytes(b"corrupt")
     verified = cluster.strongroom("backup", "verify", "--from", regions.url, check=False)
     assert verified.returncode == 1 and "VERIFICATION FAILED" in verified.stderr
-    shutil.rmtree(regions.target / "owner")
+    shutil.rmtree(regions.target / "generations")
     shutil.rmtree(primary.data_dir)
     assert "--cluster ID is required" in regions.restore().stderr
 
@@ -105,7 +106,7 @@ def test_a_restore_before_the_adoption_uses_the_keys_that_have_the_last_erasure(
     assert records(regions.start()) == ({} if loses_erasure else FIRST)
 
 
-def test_a_restore_warns_if_its_target_missed_a_hold(tmp_path):
+def test_a_restore_stops_if_its_target_missed_a_hold(tmp_path):
     deployment = BackedUpCluster(tmp_path, size=1)
     [node] = deployment.nodes
     second = tmp_path / "second"
@@ -128,9 +129,13 @@ def test_a_restore_warns_if_its_target_missed_a_hold(tmp_path):
     def restore(*options):
         shutil.rmtree(node.data_dir, ignore_errors=True)
         return cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key,
-                                  *options).stderr
+                                  *options, check=False)
 
-    assert "target second has later backups" in restore("--from", deployment.url)
-    assert "later backups" not in restore("--target", "second")
+    behind = restore("--from", deployment.url)
+    [loss] = losses(behind)
+    assert behind.returncode == 1 and f"file://{second} {LATER_BACKUPS}" in loss
+    assert restore("--target", "second").returncode == 0
     shutil.rmtree(second)
-    assert "cannot check whether target second" in restore("--target", "far")
+    unchecked = restore("--target", "far")
+    [loss] = losses(unchecked)
+    assert unchecked.returncode == 1 and f"file://{second} cannot be read" in loss

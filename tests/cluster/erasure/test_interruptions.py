@@ -11,6 +11,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import messages
 from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption.seal import unseal, wait_sealed
 from harness.erasure.cluster import put, records, rejection, send, start_with_subjects, status, wait_complete
@@ -93,7 +94,7 @@ def test_a_new_cluster_restarts_the_grace_period(tmp_path, way):
         else:
             source = RecoverySource(first)
             move(first, "recovered")
-            assert recover(cluster, first, [source], "--i-know-they-are-gone").returncode == 0
+            assert accept_losses(recover(cluster, first, [source]), JUST_STOPPED).returncode == 0
             cluster.start()
             wait_for(lambda: status(first).state.previous_clusters, "the new cluster to take over the state")
         [hidden] = status(survivor).hidden

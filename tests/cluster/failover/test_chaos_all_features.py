@@ -163,7 +163,7 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     standby.kill()
     shutil.rmtree(restored.data_dir)
     cluster.nodes = [restored]
-    done = deployment.restore("--cluster", cluster_id)
+    done = deployment.restore("--rehearsal", "--cluster", cluster_id)
     assert done.returncode == 0, done.stderr
     assert records(deployment.start()) == expected
     charts.check(restored)

@@ -258,6 +258,6 @@ def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster, c
     wait_for(lambda: "ignoring a successor" in n1.log(), "the report of one standby")
     if change == "revoked":
         wait_for(n1.status, "n1 to serve")
-        assert cluster.findings([n1])["promotion_unverified", "n1"]["severity"] == "critical"
+        assert cluster.findings([n1])["takeover_unverified", "n1"]["severity"] == "critical"
     s2.start()
     assert n1.wait_exit() == EXIT_SUPERSEDED

@@ -15,6 +15,7 @@ from harness import messages
 from harness.admin import wait_durable
 from harness.audit import cluster as audit
 from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cluster import Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
@@ -119,7 +120,7 @@ def test_failover_fencing_and_rebuilding(make):
     for node in cluster.primary:
         node.start()
     for node in cluster.primary:
-        assert node.wait_exit() == EXIT_SUPERSEDED and "export-lost" in node.log()
+        assert node.wait_exit() == EXIT_SUPERSEDED and "takeovers.md to review its last writes" in node.log()
     exports += [export_lost(cluster, node) for node in (n1, n2)]
     assert all(writes(lines) == lost[:len(writes(lines))] for lines in exports)
     complete = max(exports, key=len)
@@ -297,7 +298,7 @@ def test_recovery_does_not_choose_between_a_cluster_and_its_successor(make):
     new.kill()
     sources = [RecoverySource(old), RecoverySource(new)]
     move(new, "recovered")
-    done = recover(cluster, new, sources, "--i-know-they-are-gone")
+    done = recover(cluster, new, sources)
     assert done.returncode == 1 and "belongs to another cluster" in done.stderr
     assert result["cluster"] in done.stdout and result["from_cluster"] in done.stdout
-    assert recover(cluster, new, sources[1:], "--i-know-they-are-gone").returncode == 0
+    assert accept_losses(recover(cluster, new, sources[1:]), JUST_STOPPED).returncode == 0

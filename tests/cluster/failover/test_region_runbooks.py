@@ -9,7 +9,7 @@ import shutil
 import pytest
 
 from harness import members
-from harness.backup.disasters import recover, restore
+from harness.backup.disasters import recover, rejoin, restore, undo_takeover
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
@@ -34,7 +34,8 @@ def make(tmp_path):
             node.region, node.subjects = region, [PATTERN]
             node.backup["targets"][0]["region"] = "vault"
             node.backup.update(claim_timeout="2s", allowed_regions=sorted({*voters, *standbys, "vault"}))
-            node.backup = node.backup if standbys else None
+            if not standbys:
+                node.backup, node.takeover_keys = None, [made[0].public_key]
         for node in made[0].nodes:
             node.write_config()
         return made[0]
@@ -58,7 +59,7 @@ def switch_over(cluster, block, region):
 
 
 def fail_over_and_back(cluster, number):
-    preview, promotion, adoption, export, rebuild, failback, _ = blocks("failover")
+    preview, promotion, adoption, export, rebuild, failback = blocks("failover")
     voters = [node for node in cluster.nodes if not cluster.is_standby(node)]
     others = [node for node in cluster.nodes if node not in voters + cluster.secondary]
     for node in others:  # one that is ahead of the source would stop
@@ -168,28 +169,19 @@ def test_a_promotion_is_rehearsed_twice(make, layout):
     assert sorted(records(cluster.wait_leader())) == [b"kept/1", b"kept/2"]
 
 
-def undo_a_promotion(cluster, voters, standbys):
+def undo_a_promotion(deployment, voters, standbys):
     """Returns the ID of the promoted cluster. Its first member's disk stays in the directory of that name."""
+    cluster = deployment.cluster
     cluster.wait_caught_up()
     mistake = promote(cluster, "--force", "--region", "secondary")["cluster"]
     for node in voters:
         assert node.wait_exit() == EXIT_SUPERSEDED
     lose(standbys)
     shutil.copytree(standbys[0].data_dir, cluster.dir / mistake)
-
-    def unfence(node):
-        try:
-            run(cluster, blocks("failover")[-1], node, CONFIG=node.config_path, REASON="a mistake")
-        except AssertionError as error:
-            assert "may be running" in str(error)
-        return node.is_running()
-
-    for node in voters:
-        wait_for(lambda: unfence(node), "the heartbeat to time out")
-    cluster.wait_ready()
-    for node in standbys:
-        cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=voters)
-        node.start()
+    undo_takeover(deployment, voters)
+    voters[0].start()
+    rejoin(deployment, voters[0])
+    for node in cluster.nodes:
         cluster.strongroom("member", "wait", node.name, nodes=voters)
     if voters[0].backup:
         wait_for(lambda: cluster.strongroom("backup", "create", nodes=voters, check=False).returncode == 0, "a backup")
@@ -197,26 +189,20 @@ def undo_a_promotion(cluster, voters, standbys):
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_a_fence_is_undone_twice_and_no_member_stops_for_either_promotion(make, layout):
-    cluster = start(make, layout).cluster
+def test_a_promotion_is_undone_twice_and_only_its_own_members_stop(make, layout):
+    deployment = start(make, layout)
+    cluster = deployment.cluster
     standbys = [node for node in cluster.nodes if node.standby]
     voters = [node for node in cluster.nodes if not node.standby]
-    mistakes = [undo_a_promotion(cluster, voters, standbys) for _ in range(2)]
+    mistakes = [undo_a_promotion(deployment, voters, standbys) for _ in range(2)]
     returning = standbys[0]
+    returning.kill()
     for mistake in mistakes:
-        returning.kill()
         shutil.rmtree(returning.data_dir)
         (cluster.dir / mistake).rename(returning.data_dir)
-        others = [node for node in voters + cluster.secondary if node is not returning]
-        for node in others:  # the message has a rate limit
-            assert node.stop() == 0
-            node.log_path.unlink()
-            node.start()
         returning.start()
-        for node in others:
-            wait_for(lambda: f'verified" cluster={mistake}' in node.log() or not node.is_running(), f"{node.name} to see it")
+        assert returning.wait_exit() == EXIT_SUPERSEDED
         cluster.check_alive()
-    returning.kill()
     put(cluster.wait_ready(), b"a", b"1")
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests promotions beside a running primary region that shares only the backup target (decisions 0135 to 0137)."""
+"""Tests promotions beside a running primary region that shares only the backup target (decisions 0137 and 0200)."""
 
 import json
 import shutil
@@ -7,7 +7,10 @@ import shutil
 import pytest
 
 from harness.audit import cluster as audited
+from harness.backup.disasters import undo_takeover
+from harness.backup.recover import RecoverySource, recover
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
+from harness.backup.takeover import JUST_STOPPED, losses
 from harness.cluster import free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.failover import EXIT_SUPERSEDED, call, new_decision, promote, rejected_promotion, step, wait_leaderless
@@ -40,7 +43,7 @@ def start_isolated(primary, standby):
     wait_leaderless([standby])
 
 
-def test_a_live_owner_allows_only_a_rehearsal(deployment):
+def test_a_running_cluster_allows_only_a_rehearsal(deployment):
     cluster, (primary, standby) = deployment.cluster, deployment.nodes
     peer_port, evidence = standby.peer_port, deployment.path / "evidence.json"
     assert standby.stop() == 0
@@ -74,41 +77,43 @@ def test_a_live_owner_allows_only_a_rehearsal(deployment):
     standby.peer_port, standby.address_overrides = peer_port, None
     standby.write_config()
     standby.start()
-    wait_for(lambda: "it is a rehearsal" in primary.log(), "the primary to reach the rehearsal")
+    wait_for(lambda: "cluster id mismatch" in primary.log(), "the primary to reach the rehearsal")
     put(primary, b"person/1/after", b"1")
     cluster.strongroom("backup", "create", nodes=[primary])
+    assert ("takeover_unverified", primary.name) not in cluster.findings([primary])
     assert not [name for name in listing(deployment.target) if report["cluster"] in name]
 
 
-def test_a_fence_is_undone_by_one_audited_command(deployment):
+def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
     cluster, (primary, standby) = deployment.cluster, deployment.nodes
     peer_port = standby.peer_port
-    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
     assert standby.stop() == 0
+    before = audited.now()  # the gap of a recovery starts at the last entry on the disks
     put(primary, b"person/1/after", b"1")
-    before = audited.now()
     start_isolated(primary, standby)
     mistake = promote(cluster, "--force")["cluster"]
     during = audited.now()
     assert primary.wait_exit() == EXIT_SUPERSEDED
     cluster.strongroom("backup", "create", nodes=[standby])
-    assert "may be running" in cluster.strongroom(*unfence, check=False).stderr
+    source = RecoverySource(primary)
+    source.data_dir = primary.data_dir.rename(primary.dir / "fenced")
+    rejected = recover(cluster, primary, [source], "--takeover-key", deployment.key)
+    assert rejected.returncode == 1 and f"cluster {mistake} (" in rejected.stderr and "is running" in rejected.stderr
+    source.data_dir.rename(primary.data_dir)
 
     standby.kill()
     cluster.nodes = [primary]
-    wait_for(lambda: cluster.strongroom(*unfence, check=False).returncode == 0, "the heartbeat to time out")
-    assert "was not fenced" in cluster.strongroom(*unfence).stdout
+    assert all(mistake in loss for loss in losses(undo_takeover(deployment, [primary])) if JUST_STOPPED not in loss)
     primary.start()
     cluster.wait_ready()
     assert set(records(primary)) == {b"person/1/before", b"person/1/after"}
-    [entry] = wait_for(lambda: audited.search(cluster, "--operation", "node.unfence"), "the audit entry")
-    assert mistake in str(entry) and "the wrong region" in str(entry)
+    [entry] = wait_for(lambda: audited.search(cluster, "--operation", "restore"), "the audit entry")
+    assert entry["certificate"].startswith("local:")
     for moment in (before, during):  # only the successor has the entries of its time
         found = cluster.strongroom("audit", "search", "--since", moment, "--until", moment, check=False)
         assert ("may have dropped entries" in found.stderr) == (moment == during)
-    wait_for(lambda: audited.search(cluster, "--operation", "cluster.dismiss"), "the replicated dismissal")
     cluster.strongroom("backup", "create")
-    restored = deployment.restore("--to", deployment.path / "restored")
+    restored = deployment.restore("--rehearsal", "--to", deployment.path / "restored")
     assert f"source       cluster {primary.stored_cluster_id()}" in restored.stdout, restored.stderr
     cluster.strongroom("backup", "adopt", "--force")
     standby.peer_port, standby.address_overrides = peer_port, None
@@ -168,12 +173,12 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
     assert "case 17" in promoted.cluster.strongroom("hold", "list").stdout
 
 
-def test_a_node_that_has_not_seen_its_fence_can_be_unfenced(promoted):
+def test_a_promotion_is_undone_from_a_disk_that_has_not_seen_it(promoted):
     cluster, (primary, standby) = promoted.cluster, promoted.all
-    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
+    standby_cluster = f"{standby.status().header.cluster_id:016x}"
     standby.kill()
     cluster.nodes = [primary]
-    assert "unfenced" in wait_for(lambda: cluster.strongroom(*unfence, check=False).stdout, "the heartbeat to time out")
+    assert f"cluster {standby_cluster} (" in str(losses(undo_takeover(promoted, [primary])))
     primary.start()
     cluster.wait_ready()
     cluster.strongroom("backup", "create")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the runbooks in docs/operations by running their commands, under load where possible."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -9,7 +10,9 @@ import time
 import pytest
 
 from harness import members
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import ROOT, free_port, wait_for
+from harness.consistency import wait_equal
 from harness.runbook import Runbook, blocks
 from harness.stock import Load
 
@@ -165,23 +168,28 @@ def test_rebuild(cluster, what):
     cluster.wait_ready()
 
 
-def test_lost_quorum(cluster):
-    for i in range(20):
-        cluster.put(f"key/{i}", str(i))
-    node = cluster.nodes[0]
-    for other in cluster.nodes:
-        other.kill()
-    old = node.data_dir
-    for path in [*(old / "log").iterdir(), *(old / "state").iterdir()]:
-        os.utime(path, (time.time() - 120,) * 2)  # as if two minutes had passed
-    node.data_dir = node.dir / "new"
-    node.write_config()
-    cluster.nodes = [node]
-    Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old,
-            MASTER_KEY=node.master_key_path).run(lambda number: number == 3 and cluster.wait_ready())
-    cluster.wait_ready()
-    assert cluster.get("key/19") == "19"
-    cluster.still_serves()
+def test_lost_quorum(tmp_path):
+    deployment = BackedUpCluster(tmp_path)
+    with contextlib.closing(deployment.cluster) as cluster:
+        cluster.start()
+        for i in range(20):
+            cluster.put(f"key/{i}", str(i))
+        deployment.wait_backed_up()
+        wait_equal(cluster.nodes)
+        node = cluster.nodes[0]
+        for other in cluster.nodes:
+            other.kill()
+        old = node.data_dir
+        for path in [*(old / "log").iterdir(), *(old / "state").iterdir()]:
+            os.utime(path, (time.time() - 120,) * 2)  # as if two minutes had passed
+        node.data_dir = node.dir / "new"
+        node.write_config()
+        cluster.nodes = [node]
+        Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old, MASTER_KEY=node.master_key_path,
+                TAKEOVER_KEY=deployment.key).run(lambda number: number == 3 and cluster.wait_ready())
+        cluster.wait_ready()
+        assert cluster.get("key/19") == "19"
+        cluster.still_serves()
 
 
 def test_no_runbook_without_a_test():

@@ -373,7 +373,7 @@ def test_retiring_backups_needs_a_second_administrator(protected):
     cluster.wait_ready()
     stored = listing(protected.target / old / "full")
 
-    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--retire", "--force", "--take-over", client="root").stderr
+    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--retire", "--force", client="root").stderr
     [action] = run(cluster, "pending", "list")
     assert (action["kind"], action["clusters"]) == ("adoption", [old]) and action["left_ms"] > 6 * 86400000
     assert "other than its requester" in error_of(cluster, "pending", "confirm", action["id"])
@@ -401,7 +401,7 @@ def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrato
     def has_keys():
         return any(protected.target.glob(f"subjects/*/{old}-*"))
 
-    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--force", "--take-over", client="root").stderr
+    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--force", client="root").stderr
     assert has_keys()
     [action] = run(cluster, "pending", "list")
     if backs_up_again:  # as it appears at the target

@@ -5,6 +5,8 @@ import os
 import shutil
 import time
 
+from harness.backup import recover as recovering
+from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses
 from harness.cluster import wait_for
 from harness.runbook import Runbook, blocks
 
@@ -16,7 +18,7 @@ def restore(deployment, first):
     for node in deployment.nodes:
         node.start()
     for node in deployment.nodes:
-        wait_for(lambda: f'has an owner" reason="cluster {lost}' in node.log(), f"{node.name} to reject the bootstrap")
+        wait_for(lambda: f'is in use" reason="cluster {lost}' in node.log(), f"{node.name} to reject the bootstrap")
     assert first.stop() == 0
     shutil.rmtree(first.data_dir)
     key = shutil.copy(deployment.key, deployment.path / "copy.key")
@@ -32,10 +34,18 @@ def recover(deployment, first):
     for path in old.rglob("*"):
         os.utime(path, (time.time() - 120,) * 2)
     book = Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
-                   MASTER_KEY=first.master_key_path)
+                   MASTER_KEY=first.master_key_path, TAKEOVER_KEY=deployment.key)
     *recovery, adoption = blocks("lost-quorum")
     for block in recovery:
         book.run_block(block)
+    rejoin(deployment, first)
+    shutil.rmtree(old)
+    if first.backup:
+        book.run_block(adoption)
+
+
+def rejoin(deployment, first):
+    """Empties the other nodes, and lets them join the new cluster that runs on first."""
     for node in deployment.nodes:
         if node is not first:
             shutil.rmtree(node.data_dir)
@@ -44,5 +54,17 @@ def recover(deployment, first):
                 deployment.cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=[first])
             node.start()
     deployment.cluster.wait_ready()
-    shutil.rmtree(old)
-    book.run_block(adoption)
+
+
+def undo_takeover(deployment, old_members):
+    """Recovers from the disks of these stopped nodes onto the first of them, which it does not start. The cluster that
+    took over from them must be stopped too. Returns the result of the command."""
+    first = old_members[0]
+    sources = [recovering.RecoverySource(node) for node in old_members]
+    sources[0].data_dir = first.data_dir.rename(first.dir / "old")
+    rejected = recovering.recover(deployment.cluster, first, sources, "--takeover-key", deployment.key)
+    assert any(SERVED_SINCE in loss or TAKEN_OVER_SINCE in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr
+    done = accept_losses(rejected, JUST_STOPPED, SERVED_SINCE, TAKEN_OVER_SINCE)
+    assert done.returncode == 0, done.stderr
+    shutil.rmtree(sources[0].data_dir)
+    return done

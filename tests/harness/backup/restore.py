@@ -20,7 +20,7 @@ from harness.consistency import everything
 def listing(directory):
     found = {}
     for path in sorted(directory.rglob("*")):
-        with contextlib.suppress(FileNotFoundError):  # a running cluster replaces its owner object
+        with contextlib.suppress(FileNotFoundError):  # a running cluster replaces its heartbeats
             if path.is_file():
                 found[str(path.relative_to(directory))] = hashlib.sha256(path.read_bytes()).hexdigest()
     return found
@@ -44,13 +44,13 @@ class BackedUpCluster:
         self.url = f"file://{self.target}"
         self.key = path / "recovery.key"
         self.cluster = Cluster(path, size, standbys=standbys, **cluster_options)
-        public = path / "recovery.pub"
-        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
+        self.public_key = path / "recovery.pub"
+        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", self.public_key], check=True,
                               capture_output=True, text=True)
         private = re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group()
         self.key.touch(mode=0o600)
         self.key.write_text(private + "\n")
-        section = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms",
+        section = {"recovery_keys": [self.public_key], "jitter": "0", "incremental_interval": "500ms",
                    "claim_timeout": "5s", "full_interval": "1d",
                    "targets": [{"name": "far", "url": self.url}]}
         for node in self.cluster.nodes:

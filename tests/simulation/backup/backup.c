@@ -111,7 +111,7 @@ static bool is_backed_up(struct world *world)
     size_t leader = world_leader(world);
     bool is_current = false;
     if (leader == WORLD_MEMBERS_MAX || world->backup.late_until_ns != 0 ||
-        world->backup.writer != world->cluster_id ||
+        world->backup.announced.cluster_id != world->cluster_id ||
         world->backup.counts.erasures < world->model.erased.count) {
         return false;
     }

@@ -11,6 +11,7 @@
 #define SR_TESTS_SIMULATION_BACKUP_H
 
 #include "node/config/backup.h"
+#include "proto/cluster.pb-c.h"
 #include "storage/encryption/archive_key.h"
 
 #define ERASURES_PREFIX       "~/" /* outside the ranges of the other clients */
@@ -47,10 +48,9 @@ struct backup {
     struct memory_bucket *bucket;
     uint64_t delay_max_ns; /* of a request */
     uint64_t outage_until_ns;
-    unsigned key_uploads; /* in flight */
-    uint64_t writer;      /* the cluster that took the target last; 0: none */
-    uint64_t writer_term; /* of its promotion */
-    uint64_t taken_ns;
+    unsigned key_uploads;             /* in flight */
+    Strongroom__Generation announced; /* the highest so far; zero: none */
+    uint64_t announced_ns;
     struct sr_buf delayed; /* an upload of subject keys that the disaster has interrupted */
     char delayed_name[SR_TARGET_NAME_MAX];
     uint64_t
@@ -77,7 +77,7 @@ void backup_close(struct world *world);
 void target_init(struct world *world);
 /* Opens the target for a check, without delays or faults. */
 struct sr_target *target_open(struct world *world);
-/* Stores the delayed upload, if it is a former owner's. */
+/* Stores the delayed upload, if it is a superseded cluster's. */
 void target_deliver_delayed(struct world *world);
 void target_close(struct world *world);
 

@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #include "base/tree.h"
-#include "storage/backup/owner_object.h"
 #include "storage/backup/restore/stage.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/state/backup/backups.h"
@@ -139,9 +138,9 @@ static bool check_restore(struct world *world, const struct timed_read *read)
     struct sr_target *target = target_open(world);
     struct sr_plan *plan = NULL;
     struct sr_err err;
-    struct sr_owner owner = {0};
-    (void)sr_owner_read(target, &owner, &err);
-    options.owner = &owner;
+    struct sr_announcement current;
+    (void)sr_announcement_read_current(target, read->cluster_id, &current, &err);
+    options.current = current.body != NULL ? current.body->generation : NULL;
     int status = sr_plan_create(target, &options, &plan, &err);
     bool is_uncovered = read->time_ms != 0 &&
                         (status == SR_NOT_FOUND ||
@@ -155,7 +154,7 @@ static bool check_restore(struct world *world, const struct timed_read *read)
                       read->cluster_id, read->time_ms, read->revision, err.text);
     }
     sr_plan_free(plan);
-    sr_owner_close(&owner);
+    sr_announcement_close(&current);
     sr_target_close(target);
     return !is_uncovered;
 }

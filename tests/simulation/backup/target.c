@@ -3,15 +3,18 @@
  * Replaces S3 with a bucket in memory, and checks who writes to it. Each request takes time, so a
  * member can be paused or killed between any two. A write can also succeed without a response.
  *
- * A rehearsal never writes. Once a cluster has taken the target, no other does, with one exception:
- * a connection may finish the one write for which it had checked the owner before, and undo its
- * last write.
+ * A rehearsal never writes. Once a generation is announced, no lower one writes, with one
+ * exception: a connection may finish the one write for which it had read the announcements before,
+ * and undo its last write. Heartbeats and announcements of lower generations do no harm.
  */
 #include <inttypes.h>
 
 #include "base/clock.h"
 #include "proto/lineage.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/backup/takeover/announcement.h"
+#include "storage/backup/takeover/heartbeat.h"
+#include "storage/state/cluster/cluster.h"
 #include "tests/simulation/world.h"
 #include "tests/unit/storage/target/memory_target.h"
 #include "tests/wrap.h"
@@ -20,7 +23,8 @@ struct connection {
     struct memory_target memory;
     struct member *member;
     struct world *production;
-    uint64_t checked_ns; /* when it read the owner for its next write; WORLD_NEVER: it has not */
+    uint64_t
+        checked_ns; /* when it read the announcements for its next write; WORLD_NEVER: it has not */
     char last_name[SR_TARGET_NAME_MAX]; /* of its last write */
 };
 
@@ -41,12 +45,11 @@ static bool starts_with(const char *name, const char *prefix)
 
 /* ---- Invariant ---- */
 
-static bool is_last_owner_object(const struct memory_bucket *bucket, const char *name)
+static bool is_highest_announcement(const struct memory_bucket *bucket, const char *name)
 {
     size_t next = memory_find(bucket, name);
-    return starts_with(name, SR_TARGET_OWNER_PREFIX) &&
-           (next == bucket->count ||
-            !starts_with(bucket->objects[next]->name, SR_TARGET_OWNER_PREFIX));
+    return next == bucket->count ||
+           !starts_with(bucket->objects[next]->name, SR_ANNOUNCEMENT_PREFIX);
 }
 
 /* Checks an upload of @content, or with NULL a deletion, that is about to take effect. */
@@ -57,8 +60,11 @@ static void check_write(struct connection *connection, const char *name,
     struct backup *backup = &world->backup;
     const struct member *member = connection->member;
     uint64_t cluster_id = member->place.current_cluster_id;
-    uint64_t term = sr_lineage_term(member->place.lineage->lineage);
-    bool is_late = connection->checked_ns <= backup->taken_ns && cluster_id != backup->writer;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(member->store);
+    Strongroom__Generation own =
+        sr_generation_of(membership, member->place.lineage->lineage, cluster_id);
+    bool is_superseded = sr_generation_is_higher(&backup->announced, &own);
+    bool is_late = is_superseded && connection->checked_ns <= backup->announced_ns;
     world_trace(world, "member %zu of cluster %016" PRIx64 " %s %s", member->at + 1, cluster_id,
                 content != NULL ? "uploads" : "deletes", name);
     if (content != NULL && !is_late) {
@@ -66,12 +72,16 @@ static void check_write(struct connection *connection, const char *name,
     }
     if (member->world != world) {
         world_violate(world, "a rehearsal writes to the target: %s", name);
-    } else if (cluster_id != backup->writer && is_last_owner_object(backup->bucket, name) &&
-               term >= backup->writer_term) {
-        backup->counts.takeovers += backup->writer != 0;
-        backup->writer = cluster_id;
-        backup->writer_term = term;
-        backup->taken_ns = world->now_ns;
+    } else if (starts_with(name, SR_ANNOUNCEMENT_PREFIX)) {
+        if (is_highest_announcement(backup->bucket, name) &&
+            !sr_generation_equals(&backup->announced, &own)) {
+            backup->counts.takeovers += backup->announced.number != 0;
+            backup->announced = own;
+            backup->announced_ns = world->now_ns;
+        }
+        return;
+    } else if (starts_with(name, SR_HEARTBEAT_PREFIX)) {
+        return;
     } else if (is_late) {
         backup->counts.late_writes++;
         if (content != NULL && starts_with(name, SR_TARGET_KEYS_PREFIX)) {
@@ -80,18 +90,15 @@ static void check_write(struct connection *connection, const char *name,
                 connection->member->target_at_ns = world->now_ns + 1000 * WORLD_MS;
             }
         }
-    } else if (cluster_id != backup->writer && backup->writer != 0 &&
-               (content != NULL || strcmp(name, connection->last_name) != 0)) {
+    } else if (is_superseded && (content != NULL || strcmp(name, connection->last_name) != 0)) {
         world_violate(world,
-                      "two clusters write to the target: %016" PRIx64 " owns it, and %016" PRIx64
-                      " changes %s",
-                      backup->writer, cluster_id, name);
+                      "two clusters write to the target: %016" PRIx64
+                      " has taken over, and %016" PRIx64 " changes %s",
+                      backup->announced.cluster_id, cluster_id, name);
     }
-    if (!starts_with(name, SR_TARGET_OWNER_PREFIX)) {
-        connection->checked_ns = WORLD_NEVER;
-        (void)snprintf(connection->last_name, sizeof(connection->last_name), "%s", name);
-        backup->counts.uploads += content != NULL;
-    }
+    connection->checked_ns = WORLD_NEVER;
+    (void)snprintf(connection->last_name, sizeof(connection->last_name), "%s", name);
+    backup->counts.uploads += content != NULL;
 }
 
 void target_check_keys(struct world *world)
@@ -142,7 +149,8 @@ void target_deliver_delayed(struct world *world)
 {
     struct backup *backup = &world->backup;
     struct sr_subject_keys_name name;
-    if (sr_subject_keys_parse(backup->delayed_name, &name) && name.cluster_id != backup->writer) {
+    if (sr_subject_keys_parse(backup->delayed_name, &name) &&
+        name.cluster_id != backup->announced.cluster_id) {
         struct sr_buf *data = &memory_add(backup->bucket, name.text)->data;
         world_trace(world, "the delayed upload of %s arrives", name.text);
         sr_buf_clear(data);
@@ -196,7 +204,7 @@ static int list(struct sr_target *target, const char *prefix, sr_target_each_cb 
                 struct sr_err *err)
 {
     int status = transmit(target, err);
-    if (status == SR_OK && starts_with(prefix, SR_TARGET_OWNER_PREFIX)) {
+    if (status == SR_OK && starts_with(prefix, SR_ANNOUNCEMENT_PREFIX)) {
         connection_of(target)->checked_ns = connection_of(target)->production->now_ns;
     }
     return status == SR_OK ? memory_list(target, prefix, each, arg, err) : status;

@@ -46,12 +46,12 @@ const sr_failover_status *acceptor_status(struct member *member, struct sr_arena
     struct sr_consensus_info info;
     uint64_t at_ms = 0;
     sr_core_info(member->core, &info);
-    sr_failover_describe(member->place.lineage, &info, member->store, &status);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(member->store);
     status.membership = sr_unconst(membership);
     header.cluster_id = member->place.current_cluster_id;
     header.member_id = member->id;
     status.header = &header;
+    sr_failover_describe(member->place.lineage, &info, member->store, &status);
     status.time_ms = member_wall_ms(member);
     for (size_t i = sr_core_progress(member->core, progress, &at_ms); i > 0; i--) {
         status.voters_ready += progress[i - 1].role == SR_ROLE_VOTER && progress[i - 1].caught_up;

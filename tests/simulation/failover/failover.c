@@ -3,13 +3,16 @@
  * Does what node/promotion.c and the hellos of node/peer do
  * in a real node.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "node/failover/startup.h"
+#include "proto/generation.h"
 #include "proto/lineage.h"
+#include "storage/state/cluster/cluster.h"
 #include "tests/simulation/world.h"
 
 void failover_close(struct world *world)
@@ -55,14 +58,46 @@ bool failover_would_learn_from(const struct member *member, const struct member 
            membership_accepts(member, other->at);
 }
 
+/* Returns a copy of what in @lineage supersedes the cluster of @member, or NULL. */
+static Strongroom__Lineage *verified_successor(struct member *member,
+                                               const Strongroom__Lineage *lineage)
+{
+    const Strongroom__V1__LineageFile *file = member->place.lineage;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(member->store);
+    struct sr_predecessor self = {
+        .generation = sr_generation_of(membership, file->lineage, member->place.current_cluster_id),
+        .proposal = file->proposal,
+        .policy = &member->world->config.policy};
+    return sr_verified_successor(&acceptor_verifier, &self, lineage, &(struct sr_err){0});
+}
+
+static bool is_successor(void *arg, const Strongroom__Lineage *lineage)
+{
+    SR_AUTO_PTR(sr_lineage_free) Strongroom__Lineage *successor = verified_successor(arg, lineage);
+    return successor != NULL;
+}
+
+/* No simulated signature is forged, but a cluster does not trust the keys of removed members. */
+static void ignore_successor(void *arg, const Strongroom__Generation *generation,
+                             const char *reason)
+{
+    struct member *member = arg;
+    (void)reason;
+    world_trace(member->world, "member %zu ignores generation %" PRIu64, member->at + 1,
+                generation->number);
+}
+
+struct sr_successor_checks failover_successor_checks(struct member *member)
+{
+    return (struct sr_successor_checks){
+        .verify = is_successor, .ignore = ignore_successor, .arg = member};
+}
+
 void failover_supersede(struct member *member, const Strongroom__Lineage *lineage)
 {
-    static const Strongroom__Membership none_dismissed = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__V1__LineageFile file = *member->place.lineage;
     struct sr_err err = {0};
-    file.successor =
-        sr_verified_successor(&acceptor_verifier, member->place.lineage, &none_dismissed, lineage,
-                              member->place.current_cluster_id, &err);
+    file.successor = verified_successor(member, lineage);
     if (file.successor != NULL && member_serves(member)) {
         world_trace(member->world, "member %zu learns of a successor", member->at + 1);
         (void)sr_datadir_set_lineage(&member->place, &file, &err); /* may be repeated */

@@ -14,6 +14,7 @@
 #ifndef SR_TESTS_SIMULATION_FAILOVER_H
 #define SR_TESTS_SIMULATION_FAILOVER_H
 
+#include "node/backup/manager.h"
 #include "node/failover/plan.h"
 #include "node/failover/source.h"
 #include "proto/rpc.pb-c.h"
@@ -80,6 +81,8 @@ int failover_member_starts(struct member *member, struct sr_raftlog_state *state
                            struct sr_err *err);
 /* Stops @member if @lineage proves that its cluster has a successor. */
 void failover_supersede(struct member *member, const Strongroom__Lineage *lineage);
+/* Returns the callbacks with which the backup manager of @member verifies an announcement. */
+struct sr_successor_checks failover_successor_checks(struct member *member);
 /* Whether @member learns from @other that its cluster has a successor, if it connects. */
 bool failover_would_learn_from(const struct member *member, const struct member *other);
 void failover_close(struct world *world);

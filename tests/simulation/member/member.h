@@ -4,7 +4,7 @@
  * events on a single thread.
  *
  *   member.c           lifecycle (start, stop, crash) and timers
- *   member_backups.c   backups, target ownership, and erasure, on the threads of threads.h
+ *   member_backups.c   backups, announcements, and erasure, on the threads of threads.h
  *   member_core.c      the consensus core, its environment, and its inputs
  *   member_api.h       the client loops, with the real services
  *   member_log.c       the log writer and its worker: group commit, full disks, and tasks

@@ -73,7 +73,7 @@ void member_backups_start(struct member *member)
     threads_enter(member);
     struct sr_backup_setup *setup = NULL;
     backups->jobs = sr_backup_manager_new(&backups->config, &member->place, member->store,
-                                          &member->api.origins);
+                                          &member->api.origins, failover_successor_checks(member));
     sr_check(sr_backup_manager_prepare(backups->jobs, &backups->config, &setup, &err) == SR_OK);
     sr_backup_manager_start(backups->jobs, member->api.context.consensus);
     sr_backup_manager_switch(backups->jobs, setup);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that restores, rehearsals, and returning machines respect the owner of a target (decisions 0135 and 0137)."""
+"""Tests the runbooks for a rehearsed restore, a disaster, and a lost quorum, and the adoption that ends the last two."""
 
 import json
 import shutil
@@ -9,7 +9,7 @@ import pytest
 
 from harness.backup.disasters import recover, restore
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
-from harness.cluster import Cluster, wait_for
+from harness.cluster import Cluster
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.erasure.investigator import Investigator
 from harness.runbook import Runbook, blocks
@@ -38,55 +38,6 @@ def elsewhere(deployment):
     cluster.close()
 
 
-def target_status(cluster):
-    return json.loads(cluster.strongroom("backup", "status", "--json").stdout)["targets"][0]
-
-
-def test_a_second_cluster_writes_only_after_a_takeover_and_an_erased_key_never_returns(deployment, elsewhere):
-    cluster, [old], [new] = deployment.cluster, deployment.nodes, elsewhere.nodes
-    old.backup["claim_timeout"] = "20s"  # so that a loaded machine does not make it silent
-    old.write_config()
-    cluster.start()
-    put(old, b"person/1/notes", b"confidential")
-    deployment.wait_backed_up()
-    restored = elsewhere.strongroom("backup", "restore", "--target", "far", "--config", new.config_path, "--recovery-key", deployment.key)
-    new.start()
-    elsewhere.wait_ready()
-    rejected = elsewhere.strongroom("backup", "adopt", "--force", check=False)
-    assert rejected.returncode == 1 and "owns the target, and is running" in rejected.stderr
-    assert old.stored_cluster_id() in rejected.stderr
-    assert "for an exercise, use --rehearsal" in restored.stderr
-    assert not [name for name in listing(deployment.target) if new.stored_cluster_id() in name]
-
-    elsewhere.strongroom("backup", "adopt", "--take-over")
-    record_wipes(elsewhere)
-    erase(elsewhere, "person/1/", "--wait", "0")
-    wait_complete(new, 1)
-    stored = listing(deployment.target / old.stored_cluster_id())
-    put(old, b"person/2/notes", b"needs an upload of all keys")
-    wait_for(lambda: f"cluster {new.stored_cluster_id()} owns the target" in str(target_status(cluster)), "a failed backup")
-    assert listing(deployment.target / old.stored_cluster_id()) == stored
-    assert not Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/1/")
-
-
-@pytest.mark.parametrize("options", [(), ("--retire",)])
-def test_a_cluster_that_takes_its_target_back_is_restorable_before_it_deletes(deployment, elsewhere, options):
-    cluster, [old], [new] = deployment.cluster, deployment.nodes, elsewhere.nodes
-    cluster.start()
-    put(old, b"person/1/notes", b"1")
-    deployment.wait_backed_up()
-    elsewhere.strongroom("backup", "restore", "--target", "far", "--config", new.config_path, "--recovery-key", deployment.key)
-    new.start()
-    elsewhere.wait_ready()
-    elsewhere.strongroom("backup", "adopt", "--take-over", *options)
-    new.kill()
-    wait_for(lambda: cluster.strongroom("backup", "adopt", "--force", *options, check=False).returncode == 0, "the adoption")
-    deployment.end()
-    restored = deployment.restore()
-    assert restored.returncode == 0, restored.stderr
-    assert records(deployment.start()) == {b"person/1/notes": b"1"}
-
-
 def test_a_report_claims_no_write_that_the_rehearsal_lacks(deployment):
     cluster, [node] = deployment.cluster, deployment.nodes
     cluster.start()
@@ -113,7 +64,6 @@ def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, el
     deployment.wait_backed_up()
     assert "not a rehearsal" in deployment.cluster.strongroom("cluster", "rehearsal-report", check=False).stderr
     deployment.end()
-    shutil.rmtree(deployment.target / "owner")  # any other cluster would now take the target at once
     stored, evidence = listing(deployment.target), deployment.path / "evidence.json"
     for _ in range(2):
         book = Runbook(elsewhere, "rehearsal", node, CONFIG=node.config_path, RECOVERY_KEY=deployment.key,

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists what a takeover would lose, and gets the operator's consent to exactly that list.
+ *
+ * A flag such as --force would also cover a loss that the operator has never seen, and it stays in
+ * scripts. So the consent is the digest of the list: another loss needs another consent.
+ */
+#ifndef SR_CLIENT_CLI_OFFLINE_CONSENT_H
+#define SR_CLIENT_CLI_OFFLINE_CONSENT_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+/* Zero it first, and close it. */
+struct losses {
+    struct sr_buf texts; /* each with a terminating 0 */
+    size_t count;
+};
+
+/* Adds a loss to the list, and prints it. Its text enters the digest, so it must be the same when
+ * the command is repeated. @detail, which may be NULL, is only printed. */
+void losses_add(struct losses *losses, const char *detail, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Succeeds if there is no loss, if @accepted is the digest of the list, or if the operator agrees
+ * on the terminal. @accepted may be NULL. SR_REJECTED names the option that accepts the list. */
+int losses_get_consent(const struct losses *losses, const char *accepted, struct sr_err *err);
+void losses_close(struct losses *losses);
+
+#endif

@@ -1,0 +1,414 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Plans a takeover from the survey of its targets, signs its generation, and announces that.
+ */
+#include "client/cli/offline/takeover.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/rfc3339.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
+#include "node/config/backup.h"
+#include "proto/message.h"
+#include "storage/backup/takeover/takeover_key.h"
+#include "storage/encryption/aead.h"
+
+#define WATCH_INTERVAL_MS 500
+
+const struct command_option takeover_options[] = {
+    OPTION("--rehearsal", "create a cluster that stops no other, never writes to a target, and "
+                          "measures its RTO and RPO"),
+    OPTION(
+        "--takeover-key FILE",
+        "a private key that cluster.takeover_keys lists, by default a recovery key; it makes the "
+        "old nodes stop. Stopping a running cluster needs two keys",
+        .max_count = SR_TAKEOVER_SIGNATURES_MAX - 1),
+    OPTION("--accept DIGEST", "accept the losses that an earlier run has printed with this digest"),
+    {0}};
+
+/* ---- Keys ---- */
+
+static bool has_key(const struct takeover *takeover, const struct sr_recovery_private *key)
+{
+    for (size_t i = 0; i < takeover->key_count; i++) {
+        if (memcmp(takeover->keys[i]->public_half.signing_key, key->public_half.signing_key,
+                   SR_SIGNING_BYTES) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int takeover_read_keys(struct takeover *takeover, const struct command_context *ctx,
+                       const struct sr_recovery_private *recovery_key, struct sr_err *err)
+{
+    const char *path = NULL;
+    if (recovery_key != NULL) {
+        takeover->keys[takeover->key_count++] = recovery_key;
+    }
+    for (size_t i = 0; (path = option_at(ctx, "--takeover-key", i)) != NULL; i++) {
+        struct sr_recovery_private *key = NULL;
+        SR_TRY(sr_recovery_private_read(path, &key, err));
+        if (has_key(takeover, key)) { /* a copy of a key is not a second one */
+            sr_recovery_private_free(key);
+        } else {
+            takeover->owned_keys[takeover->key_count] = key;
+            takeover->keys[takeover->key_count++] = key;
+        }
+    }
+    return SR_OK;
+}
+
+static size_t count_listed_keys(const struct takeover *takeover,
+                                const struct sr_takeover_keys *listed)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < takeover->key_count; i++) {
+        count += sr_takeover_keys_include(listed, takeover->keys[i]->public_half.signing_key);
+    }
+    return count;
+}
+
+/* ---- Targets ---- */
+
+static bool is_same_location(const struct sr_target_config *a, const struct sr_target_config *b)
+{
+    return sr_target_same_url(a->url, b->url) &&
+           sr_target_same_url(a->endpoint != NULL ? a->endpoint : "",
+                              b->endpoint != NULL ? b->endpoint : "");
+}
+
+void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
+                         const char *keys_url)
+{
+    takeover->targets[takeover->target_count++] =
+        (struct takeover_target){.settings = settings, .keys_url = keys_url, .is_source = true};
+}
+
+/* A target that is known already keeps its settings, which may have credentials from the command
+ * line. But only a policy knows for certain where the heartbeats are. */
+static void add_targets(struct takeover *takeover, const struct sr_config *config,
+                        const struct sr_policy *policy, bool is_of_parent)
+{
+    SR_AUTO_PTR(sr_free)
+    struct sr_config_backup *backup = sr_config_backup_with_access(
+        policy->backup, config->target_access, config->target_access_count);
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        struct sr_target_config settings = sr_config_target_of(backup, &backup->targets[i]);
+        size_t at = 0;
+        while (at < takeover->target_count &&
+               !is_same_location(&takeover->targets[at].settings, &settings)) {
+            at++;
+        }
+        if (at == takeover->target_count) {
+            takeover->targets[takeover->target_count++].settings = settings;
+        }
+        takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
+        takeover->targets[at].is_in_policy |= is_of_parent;
+    }
+}
+
+/* Returns a target that shows a running cluster, or NULL. */
+static const struct takeover_target *watch_targets(struct takeover *takeover, uint64_t store_id)
+{
+    const struct takeover_target *live = NULL;
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        takeover_target_watch(&takeover->targets[i], store_id);
+        live = takeover->targets[i].is_live ? &takeover->targets[i] : live;
+    }
+    return live;
+}
+
+/* The age of a heartbeat would be quicker to get, but a wrong clock on this machine would then stop
+ * production. Returns a target that shows a running cluster, or NULL. */
+static const struct takeover_target *await_silence(struct takeover *takeover, uint64_t store_id)
+{
+    const struct takeover_target *live = NULL;
+    uint32_t timeout_ms = 0;
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        uint32_t own_ms = takeover->targets[i].heartbeat.timeout_ms;
+        timeout_ms = own_ms > timeout_ms ? own_ms : timeout_ms;
+    }
+    uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
+    if (timeout_ms > 0) {
+        progress_clear();
+        fprintf(stderr,
+                "watching the heartbeats for %u s, to make sure that no cluster is running\n",
+                (timeout_ms + 999) / 1000);
+    }
+    /* A source that the running cluster does not use is a loss of its own, so it gets all the time.
+     */
+    const struct takeover_target *source =
+        takeover->targets[0].is_source ? takeover->targets : NULL;
+    while ((live == NULL || (source != NULL && !source->is_live)) &&
+           sr_clock_monotonic_ms() < deadline_ms) {
+        (void)sr_clock_sleep(WATCH_INTERVAL_MS, NULL);
+        live = watch_targets(takeover, store_id);
+    }
+    return live;
+}
+
+/* ---- The plan ---- */
+
+static void list_later_backups(struct takeover *takeover, const struct takeover_target *target)
+{
+    const char *url = target->settings.url;
+    char detail[96];
+    if (!takeover->stops_running_cluster) {
+        losses_add(&takeover->losses, "to keep them, restore from that target",
+                   "%s has later backups, up to revision %" PRId64
+                   ": their writes, holds, and erasures are not included",
+                   url, target->newest_revision);
+    } else if (!takeover->targets[0].is_source || !takeover->targets[0].is_live) {
+        /* The revision advances, so the digest cannot cover it. At a source that the cluster uses
+         * too, even the loss would come and go. The loss of the running cluster covers that case.
+         */
+        (void)snprintf(detail, sizeof(detail),
+                       "to keep them, up to revision %" PRId64 ", restore from that target",
+                       target->newest_revision);
+        losses_add(&takeover->losses, detail,
+                   "%s has later backups: their writes, holds, and erasures are not included", url);
+    }
+}
+
+static void list_target_losses(struct takeover *takeover, const struct takeover_target *target,
+                               const struct takeover_parent *parent)
+{
+    struct losses *losses = &takeover->losses;
+    const char *url = target->settings.url;
+    if (!takeover_target_is_usable(target)) {
+        losses_add(losses, target->err.text,
+                   "%s cannot be %s. A cluster that uses it may be running, and stops once the new "
+                   "one can write there",
+                   url, target->is_readable ? "written" : "read");
+    } else if (target->is_in_policy && !target->is_source && target->announced.count == 0 &&
+               target->newest_revision == 0) {
+        losses_add(losses, "check its mount, or its endpoint",
+                   "%s has nothing of this store, although the old cluster's policy names it", url);
+    }
+    if (target->heartbeat.cluster_id != 0 && target->heartbeat.timeout_ms == 0) {
+        losses_add(losses, target->heartbeat.text,
+                   "%s cannot show whether a cluster is running: its heartbeats are paused", url);
+    }
+    if (target->newest_revision > parent->revision) {
+        list_later_backups(takeover, target);
+    }
+}
+
+/* Returns the keys that the cluster @cluster_id accepts. Each node verifies a takeover with its own
+ * policy, which the last heartbeat shows, unless the source is later still. @policy is the
+ * parent's, or stands in for it. */
+static struct sr_takeover_keys accepted_keys(const struct takeover *takeover, uint64_t cluster_id,
+                                             const struct takeover_parent *parent,
+                                             const struct sr_policy *policy)
+{
+    const struct takeover_cluster *cluster =
+        takeover_clusters_find(&takeover->clusters, cluster_id);
+    bool has_source = cluster_id == parent->generation.cluster_id && parent->policy != NULL;
+    if (cluster == NULL || cluster->heartbeat.takeover_keys.count == 0 ||
+        (has_source && parent->policy_ms > cluster->heartbeat.time_ms)) {
+        return sr_takeover_keys_of(policy);
+    }
+    return cluster->heartbeat.takeover_keys;
+}
+
+static void list_missing_key(struct takeover *takeover, const Strongroom__Generation *generation,
+                             const struct takeover_parent *parent, const struct sr_policy *policy)
+{
+    struct sr_takeover_keys listed =
+        accepted_keys(takeover, generation->cluster_id, parent, policy);
+    char text[SR_GENERATION_TEXT_BYTES];
+    if (listed.count == 0) {
+        output_warning("the old cluster has no takeover key, so its nodes serve again if they "
+                       "return: wipe them");
+    } else if (count_listed_keys(takeover, &listed) == 0) {
+        losses_add(&takeover->losses, "pass one as --takeover-key",
+                   "no takeover key of %s signs this, so its nodes serve again if they return",
+                   sr_generation_text(generation, text));
+    }
+}
+
+/* The time of its last heartbeat makes an old consent invalid if the cluster has run again. */
+static void list_rival(struct takeover *takeover, const struct takeover_cluster *rival)
+{
+    char text[SR_GENERATION_TEXT_BYTES];
+    char when[SR_RFC3339_CHARS];
+    char detail[96];
+    bool has_time = rival->heartbeat.time_ms != 0 && !takeover->stops_running_cluster;
+    (void)snprintf(detail, sizeof(detail),
+                   "to keep them, use its disks, or its backups with --cluster %016" PRIx64,
+                   rival->generation.cluster_id);
+    losses_add(&takeover->losses, detail, "%s has served since%s%s: its changes are not included",
+               sr_generation_text(&rival->generation, text), has_time ? ", until " : "",
+               has_time ? sr_rfc3339_text(rival->heartbeat.time_ms, when) : "");
+}
+
+/* SR_REJECTED: it would be stopped with a single key. */
+static int list_running_cluster(struct takeover *takeover, const struct sr_heartbeat *heartbeat,
+                                const struct takeover_parent *parent,
+                                const struct sr_policy *policy, struct sr_err *err)
+{
+    struct sr_takeover_keys listed = accepted_keys(takeover, heartbeat->cluster_id, parent, policy);
+    char detail[2 * SR_HEARTBEAT_TEXT_BYTES];
+    if (count_listed_keys(takeover, &listed) < 2) {
+        return sr_err_set(err, SR_REJECTED,
+                          "%s is running. For an exercise, use --rehearsal. To replace it, stop "
+                          "its nodes, or sign with two takeover keys (--takeover-key)",
+                          heartbeat->text);
+    }
+    takeover->stops_running_cluster = true;
+    (void)snprintf(detail, sizeof(detail),
+                   "%s has backed up revision %" PRId64 "; the source ends at %" PRId64,
+                   heartbeat->text, heartbeat->backed_up_revision, parent->revision);
+    losses_add(&takeover->losses, detail,
+               "cluster %016" PRIx64 " is running: it will stop, and all of its writes, holds, and "
+               "erasures that the source lacks are lost",
+               heartbeat->cluster_id);
+    return SR_OK;
+}
+
+static int list_losses(struct takeover *takeover, const struct takeover_parent *parent,
+                       const struct sr_policy *policy, struct sr_err *err)
+{
+    const struct takeover_target *live = await_silence(takeover, parent->generation.store_id);
+    if (live != NULL) {
+        SR_TRY(list_running_cluster(takeover, &live->heartbeat, parent, policy, err));
+    }
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        list_target_losses(takeover, &takeover->targets[i], parent);
+    }
+    list_missing_key(takeover, &parent->generation, parent, policy);
+    for (size_t i = 0; i < takeover->clusters.count; i++) {
+        const struct takeover_cluster *cluster = &takeover->clusters.list[i];
+        if (takeover_cluster_is_rival(cluster, &parent->generation)) {
+            list_rival(takeover, cluster);
+            list_missing_key(takeover, &cluster->generation, parent, policy);
+        }
+    }
+    return SR_OK;
+}
+
+/* An erasure must wait for the wipe of each cluster that was created after the parent. One that has
+ * never served counts too, because its data directory has the subject keys. */
+static void list_abandoned_clusters(struct takeover *takeover, const struct takeover_parent *parent)
+{
+    if (parent->superseded_by.number != 0) {
+        takeover_clusters_add(&takeover->clusters,
+                              &(struct takeover_cluster){.generation = parent->superseded_by});
+    }
+    for (size_t i = 0; i < takeover->clusters.count; i++) {
+        const Strongroom__Generation *generation = &takeover->clusters.list[i].generation;
+        if (sr_generation_is_higher(generation, &parent->generation)) {
+            takeover->abandoned_clusters[takeover->abandoned_count++] = generation->cluster_id;
+        }
+    }
+}
+
+int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
+                  const struct sr_config *config, uid_t node_user,
+                  const struct takeover_parent *parent, struct sr_err *err)
+{
+    const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
+    Strongroom__Generation generation = parent->generation;
+    char text[SR_GENERATION_TEXT_BYTES];
+    sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
+    /* The configuration can be later than the source, and name a target that it does not know. */
+    add_targets(takeover, config, &config->policy, false);
+    add_targets(takeover, config, policy, parent->policy != NULL);
+    if (parent->superseded_by.number > generation.number) {
+        generation.number = parent->superseded_by.number;
+    }
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        progress_show("reading %s", takeover->targets[i].settings.url);
+        takeover->targets[i].settings.file_owner = node_user;
+        takeover_target_survey(&takeover->targets[i], &parent->generation, &generation.number,
+                               &takeover->clusters);
+    }
+    SR_TRY(list_losses(takeover, parent, policy, err));
+    SR_TRY(losses_get_consent(&takeover->losses, option_text(ctx, "--accept", NULL), err));
+
+    list_abandoned_clusters(takeover, parent);
+    generation.number++;
+    generation.start_ms = sr_clock_wall_ms();
+    generation.cluster_id = sr_random_id();
+    takeover->has_parent_key = parent->signing_key.size == SR_SIGNING_BYTES;
+    if (takeover->has_parent_key) {
+        memcpy(takeover->parent_key, parent->signing_key.data, SR_SIGNING_BYTES);
+    }
+    output_result(json_pack("{ss so sI}", "type", "generation", "cluster",
+                            sr_json_id(generation.cluster_id), "number",
+                            (json_int_t)generation.number),
+                  "  takes over   as %s\n", sr_generation_text(&generation, text));
+    return sr_generation_sign(&generation, takeover->keys, takeover->key_count,
+                              &takeover->generation, err);
+}
+
+/* ---- The announcement ---- */
+
+static int error_of(const struct takeover_target *target, struct sr_err *err)
+{
+    if (takeover_target_is_usable(target)) {
+        return SR_OK;
+    }
+    *err = target->err;
+    return sr_err_prefix(err, "announce the new cluster");
+}
+
+/* Building the directory can take hours, so whatever has changed since the plan fails the command.
+ * Its next run lists that as a loss. */
+static int announce(void *arg, struct sr_err *err)
+{
+    struct takeover *takeover = arg;
+    uint64_t store_id = takeover->generation->generation->store_id;
+    struct takeover_target *usable[TAKEOVER_TARGETS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        usable[count] = &takeover->targets[i];
+        count += takeover_target_is_usable(usable[count]);
+    }
+    const struct takeover_target *live = watch_targets(takeover, store_id);
+    if (live != NULL && !takeover->stops_running_cluster) {
+        return sr_err_set(err, SR_REJECTED, "%s has meanwhile started", live->heartbeat.text);
+    }
+    for (size_t i = 0; i < count; i++) {
+        takeover_target_check_unchanged(usable[i], store_id);
+        SR_TRY(error_of(usable[i], err));
+    }
+    /* Without a key, the announcement would stop nothing. */
+    for (size_t i = 0; i < count && takeover->key_count > 0; i++) {
+        takeover_target_announce(usable[i], takeover->generation, takeover->keys[0]->signing_seed);
+        SR_TRY(error_of(usable[i], err));
+    }
+    return SR_OK;
+}
+
+struct sr_create_takeover takeover_for_create(struct takeover *takeover)
+{
+    if (takeover->generation == NULL) {
+        return (struct sr_create_takeover){0};
+    }
+    return (struct sr_create_takeover){
+        .generation = takeover->generation,
+        .parent_key = {takeover->parent_key, takeover->has_parent_key ? SR_SIGNING_BYTES : 0},
+        .abandoned_clusters = takeover->abandoned_clusters,
+        .abandoned_count = takeover->abandoned_count,
+        .announce = announce,
+        .arg = takeover};
+}
+
+void takeover_close(struct takeover *takeover)
+{
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        takeover_target_close(&takeover->targets[i]);
+    }
+    for (size_t i = 0; i < takeover->key_count; i++) {
+        sr_recovery_private_free(takeover->owned_keys[i]);
+    }
+    sr_message_free(takeover->generation);
+    losses_close(&takeover->losses);
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The steps that `backup restore` and `cluster recover` share (decision 0200). Both replace a
+ * cluster that may still exist, so they must stop it, and must never do that by mistake:
+ *
+ *   1. survey every target that the command line, the configuration, or the old policy names;
+ *   2. watch the heartbeats there for one timeout, to find out whether a cluster is running;
+ *   3. print each loss, and get the operator's consent to exactly those (consent.h);
+ *   4. sign a generation above all that were seen;
+ *   5. once the caller has built the data directory, announce it, and read the targets again.
+ *
+ * Nothing before step 5 affects any cluster. After a crash, the command is run again, which only
+ * uses up a number. A rehearsal skips all steps. Every function blocks.
+ */
+#ifndef SR_CLIENT_CLI_OFFLINE_TAKEOVER_H
+#define SR_CLIENT_CLI_OFFLINE_TAKEOVER_H
+
+#include "client/cli/core/command.h"
+#include "client/cli/offline/consent.h"
+#include "client/cli/offline/takeover_target.h"
+#include "node/datadir/create.h"
+
+/* Those of the old policy, those of the configuration, and the source. */
+#define TAKEOVER_TARGETS_MAX (2 * SR_BACKUP_TARGETS_MAX + 1)
+
+extern const struct command_option takeover_options[];
+
+/* The cluster whose state the new one gets. */
+struct takeover_parent {
+    Strongroom__Generation generation;
+    int64_t revision;               /* the last that the source has */
+    struct sr_bytes signing_key;    /* of its backups; empty: it has none */
+    const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
+    uint64_t policy_ms;             /* a time at which it had that policy, by its own clock */
+    /* The highest generation that its disks know of, if that is a later one; otherwise zero. */
+    Strongroom__Generation superseded_by;
+};
+
+/* Zero it first, and close it. */
+struct takeover {
+    struct losses losses; /* the caller may add its own before takeover_plan */
+    /* The rest is private. */
+    struct takeover_target targets[TAKEOVER_TARGETS_MAX];
+    size_t target_count;
+    struct takeover_clusters clusters;
+    const struct sr_recovery_private *keys[SR_TAKEOVER_SIGNATURES_MAX];
+    struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
+    size_t key_count;
+    Strongroom__SignedGeneration *generation;
+    uint8_t parent_key[SR_SIGNING_BYTES];
+    bool has_parent_key;
+    uint64_t abandoned_clusters[SR_ABANDONED_CLUSTERS_MAX];
+    size_t abandoned_count;
+    bool stops_running_cluster; /* and the operator has accepted that */
+};
+
+/* Reads the files of --takeover-key. @recovery_key, which may be NULL and is borrowed, signs too.
+ * Errors as sr_recovery_private_read. */
+int takeover_read_keys(struct takeover *takeover, const struct command_context *ctx,
+                       const struct sr_recovery_private *recovery_key, struct sr_err *err);
+/* Adds the target that a restore reads from, before takeover_plan. Its strings are borrowed. */
+void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
+                         const char *keys_url);
+/* Runs steps 1 to 4, once. @config and the policy of @parent must outlive @takeover. @node_user
+ * gets the files at a target that is a directory. SR_REJECTED: consent or a key is missing.
+ * SR_CRYPTO. */
+int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
+                  const struct sr_config *config, uid_t node_user,
+                  const struct takeover_parent *parent, struct sr_err *err);
+/* Returns the arguments with which sr_create runs step 5. They borrow from @takeover, and are zero
+ * if it was not planned, as for a rehearsal. */
+struct sr_create_takeover takeover_for_create(struct takeover *takeover);
+void takeover_close(struct takeover *takeover);
+
+#endif

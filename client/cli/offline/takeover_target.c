@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Surveys one target for a takeover, and announces the takeover there.
+ */
+#include "client/cli/offline/takeover_target.h"
+
+#include <string.h>
+
+#include "proto/lineage.h"
+#include "storage/backup/restore/plan.h"
+
+/* An operator is waiting, and a target that was lost with its region never responds. */
+#define ATTEMPTS_MAX       2
+#define CONNECT_TIMEOUT_MS 3000
+#define STALL_TIMEOUT_MS   10000
+
+static int open_location(const struct takeover_target *target, const char *url,
+                         struct sr_target **ret, struct sr_err *err)
+{
+    struct sr_target_config settings =
+        url != NULL ? sr_target_config_for_url(target->settings, url) : target->settings;
+    settings.bytes_per_second = 0;
+    if (strncmp(settings.url, "file:", strlen("file:")) != 0) { /* which rejects these settings */
+        settings.max_attempts = ATTEMPTS_MAX;
+        settings.connect_timeout_ms = CONNECT_TIMEOUT_MS;
+        settings.stall_timeout_ms = STALL_TIMEOUT_MS;
+    }
+    return sr_target_open(&settings, ret, err);
+}
+
+static int read_newest_revision(struct takeover_target *target, uint64_t cluster_id,
+                                struct sr_err *err)
+{
+    struct sr_restore_options options = {.cluster_id = cluster_id, .salvage = true};
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    int status = sr_plan_create(target->backups, &options, &plan, err);
+    target->newest_revision = plan->newest_revision;
+    /* Backups that no restore can use are no reason to skip the announcement. */
+    bool is_of_content = status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_FORMAT ||
+                         status == SR_REJECTED || status == SR_INVALID;
+    return is_of_content ? SR_OK : status;
+}
+
+static int read_clusters(struct takeover_target *target, const Strongroom__Generation *parent,
+                         const struct sr_heartbeats *heartbeats, struct takeover_clusters *clusters,
+                         struct sr_err *err)
+{
+    SR_AUTO(sr_announcement_close) struct sr_announcement current = {0};
+    SR_TRY(sr_announcement_read_current(target->backups, parent->cluster_id, &current, err));
+    for (size_t i = 0; i < target->announced.count; i++) {
+        struct takeover_cluster found = {.generation = target->announced.list[i]};
+        if (sr_heartbeats_of(heartbeats, found.generation.cluster_id) != 0) {
+            SR_TRY(sr_heartbeat_read_last(target->keys, &found.generation, &found.heartbeat, err));
+        }
+        /* A restore can get a target without its heartbeats, which are in another location. */
+        found.has_served = found.heartbeat.cluster_id != 0 ||
+                           (current.body != NULL &&
+                            sr_generation_equals(current.body->generation, &found.generation));
+        takeover_clusters_add(clusters, &found);
+    }
+    return SR_OK;
+}
+
+static int survey(struct takeover_target *target, const Strongroom__Generation *parent,
+                  uint64_t *number, struct takeover_clusters *clusters, struct sr_err *err)
+{
+    struct sr_heartbeats heartbeats;
+    SR_TRY(open_location(target, NULL, &target->backups, err));
+    SR_TRY(open_location(target, target->keys_url, &target->keys, err));
+    /* Listed first, so that an announcement that arrives during the survey counts as a change. */
+    SR_TRY(sr_announcements_list(target->backups, parent->store_id, &target->announced, err));
+    SR_TRY(sr_announcements_raise_number(target->backups, parent->store_id, number, err));
+    if (!target->is_source) {
+        SR_TRY(read_newest_revision(target, parent->cluster_id, err));
+    }
+    SR_TRY(
+        sr_heartbeats_read(target->keys, parent->store_id, &heartbeats, &target->heartbeat, err));
+    target->heartbeats = sr_heartbeats_except(&heartbeats, 0);
+    SR_TRY(read_clusters(target, parent, &heartbeats, clusters, err));
+    target->is_readable = true;
+    return sr_target_probe(target->backups, true, err);
+}
+
+void takeover_target_survey(struct takeover_target *target, const Strongroom__Generation *parent,
+                            uint64_t *number, struct takeover_clusters *clusters)
+{
+    struct sr_err err = {0};
+    if (survey(target, parent, number, clusters, &err) != SR_OK) {
+        target->err = err;
+    }
+}
+
+void takeover_target_watch(struct takeover_target *target, uint64_t store_id)
+{
+    struct sr_heartbeats heartbeats;
+    struct sr_heartbeat newest;
+    struct sr_err err = {0};
+    if (!target->is_readable || target->is_live) {
+        return;
+    }
+    if (sr_heartbeats_read(target->keys, store_id, &heartbeats, &newest, &err) != SR_OK) {
+        target->err = err;
+        target->is_readable = false;
+    } else if (sr_heartbeats_except(&heartbeats, 0) != target->heartbeats) {
+        target->heartbeat = newest;
+        target->is_live = true;
+    }
+}
+
+static int check_unchanged(const struct takeover_target *target, uint64_t store_id,
+                           struct sr_err *err)
+{
+    struct sr_announced now;
+    char text[SR_GENERATION_TEXT_BYTES];
+    SR_TRY(sr_announcements_list(target->backups, store_id, &now, err));
+    for (size_t i = 0; i < now.count; i++) {
+        bool is_known = false;
+        for (size_t j = 0; j < target->announced.count; j++) {
+            is_known |= sr_generation_equals(&now.list[i], &target->announced.list[j]);
+        }
+        if (!is_known) {
+            return sr_err_set(err, SR_EXISTS, "another takeover has meanwhile announced %s",
+                              sr_generation_text(&now.list[i], text));
+        }
+    }
+    return SR_OK;
+}
+
+void takeover_target_check_unchanged(struct takeover_target *target, uint64_t store_id)
+{
+    struct sr_err err = {0};
+    if (takeover_target_is_usable(target) && check_unchanged(target, store_id, &err) != SR_OK) {
+        target->err = err;
+    }
+}
+
+static int announce(struct takeover_target *target, Strongroom__SignedGeneration *generation,
+                    const uint8_t seed[SR_SIGNING_BYTES], struct sr_err *err)
+{
+    const Strongroom__Generation *own = generation->generation;
+    struct sr_announced announced;
+    uint64_t number = own->number;
+    char text[SR_GENERATION_TEXT_BYTES];
+    SR_TRY(sr_announcement_write(target->backups, *own, sr_lineage_with(NULL, generation), seed,
+                                 NULL, err));
+    SR_TRY(sr_announcements_list(target->backups, own->store_id, &announced, err));
+    /* A number that the survey would ignore must not block every takeover. */
+    SR_TRY(sr_announcements_raise_number(target->backups, own->store_id, &number, err));
+    for (size_t i = 0; i < announced.count; i++) {
+        const Strongroom__Generation *other = &announced.list[i];
+        if (sr_generation_is_higher(other, own) && other->number <= number) {
+            return sr_err_set(err, SR_EXISTS, "another takeover has meanwhile announced %s",
+                              sr_generation_text(other, text));
+        }
+    }
+    return SR_OK;
+}
+
+void takeover_target_announce(struct takeover_target *target,
+                              Strongroom__SignedGeneration *generation,
+                              const uint8_t seed[SR_SIGNING_BYTES])
+{
+    struct sr_err err = {0};
+    if (takeover_target_is_usable(target) && announce(target, generation, seed, &err) != SR_OK) {
+        target->err = err;
+    }
+}
+
+void takeover_target_close(struct takeover_target *target)
+{
+    sr_target_close(target->backups);
+    sr_target_close(target->keys);
+    target->backups = target->keys = NULL;
+}

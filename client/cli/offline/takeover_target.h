@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the command of a takeover reads and writes at one backup target (takeover.h). Private to it.
+ * Every function blocks. One that fails leaves the reason in target->err, and the later ones then
+ * do nothing, so a target that cannot be used costs one timeout.
+ */
+#ifndef SR_CLIENT_CLI_OFFLINE_TAKEOVER_TARGET_H
+#define SR_CLIENT_CLI_OFFLINE_TAKEOVER_TARGET_H
+
+#include "client/cli/offline/takeover_clusters.h"
+#include "storage/backup/takeover/announcement.h"
+#include "storage/backup/takeover/heartbeat.h"
+
+struct takeover_target {
+    /* Set by the caller, whose strings are borrowed. The rest is zero at first. */
+    struct sr_target_config settings;
+    const char *keys_url; /* its subject_keys_url; NULL: it has none */
+    bool is_source;       /* the new cluster gets its records from here */
+    bool is_in_policy;    /* of the parent */
+
+    struct sr_err err; /* status SR_OK: the target is usable */
+    bool is_readable;  /* it can be, even if it accepts no writes */
+    struct sr_target *backups;
+    struct sr_target *keys;
+    struct sr_announced announced; /* of the store */
+    int64_t newest_revision;       /* of the parent's backups; 0 at the source, or without any */
+    struct sr_heartbeat heartbeat; /* the newest of the store */
+    uint64_t heartbeats;           /* as from sr_heartbeats_except */
+    bool is_live;                  /* they have changed since the survey */
+};
+
+static inline bool takeover_target_is_usable(const struct takeover_target *target)
+{
+    return target->err.status == SR_OK;
+}
+
+/* Opens @target, checks that it accepts writes, and reads what it has of the store of @parent.
+ * Raises @number to the highest generation number there, and adds its clusters to @clusters. */
+void takeover_target_survey(struct takeover_target *target, const Strongroom__Generation *parent,
+                            uint64_t *number, struct takeover_clusters *clusters);
+/* Reads the heartbeats of @store_id again, and sets is_live if they have changed. */
+void takeover_target_watch(struct takeover_target *target, uint64_t store_id);
+/* Fails if the target has an announcement that it lacked at the survey. */
+void takeover_target_check_unchanged(struct takeover_target *target, uint64_t store_id);
+/* Stores the announcement of @generation, signed with @seed, and then reads the target again. Of
+ * two concurrent takeovers, at least one therefore sees the other. Fails if that one is higher. */
+void takeover_target_announce(struct takeover_target *target,
+                              Strongroom__SignedGeneration *generation,
+                              const uint8_t seed[SR_SIGNING_BYTES]);
+void takeover_target_close(struct takeover_target *target);
+
+#endif

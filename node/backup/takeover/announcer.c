@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs the steps of the announcer. All voters run them independently. The first that finds the
+ * cluster's heartbeat unchanged for a quarter of the timeout stores the next, so heartbeats need no
+ * command in the log, and continue whichever member fails.
+ */
+#include "node/backup/takeover/announcer.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "node/backup/takeover/fence.h"
+#include "node/backup/takeover/heartbeat_lookup.h"
+#include "proto/lineage.h"
+#include "storage/backup/takeover/announcement.h"
+#include "storage/state/backup/related.h"
+#include "storage/state/cluster/cluster.h"
+
+#define STEPS_PER_TIMEOUT 6
+#define TICK_MS_MAX       500
+
+static pthread_mutex_t summary_mutex = PTHREAD_MUTEX_INITIALIZER; /* guards each summary */
+
+int sr_announcer_open(struct sr_announcer *announcer, const struct sr_backup_context *context,
+                      const struct sr_config_target *config, struct sr_err *err)
+{
+    struct sr_target_config backups = sr_config_target_of(context->config, config);
+    struct sr_target_config keys = sr_heartbeat_location(context->config, config);
+    *announcer = (struct sr_announcer){.context = context, .config = config};
+    SR_TRY(sr_target_open(&backups, &announcer->backups, err));
+    return sr_target_open(&keys, &announcer->keys, err);
+}
+
+void sr_announcer_cancel(struct sr_announcer *announcer)
+{
+    sr_target_cancel(announcer->backups);
+    sr_target_cancel(announcer->keys);
+}
+
+void sr_announcer_close(struct sr_announcer *announcer)
+{
+    sr_target_close(announcer->backups);
+    sr_target_close(announcer->keys);
+    announcer->backups = announcer->keys = NULL;
+    sr_policy_cache_close(&announcer->policy);
+}
+
+static uint64_t timeout_ms(const struct sr_announcer *announcer)
+{
+    uint64_t claim_ms = announcer->context->config->claim_timeout_ms;
+    return claim_ms < SR_HEARTBEAT_TIMEOUT_MS_MAX ? claim_ms : SR_HEARTBEAT_TIMEOUT_MS_MAX;
+}
+
+uint64_t sr_announcer_tick_ms(const struct sr_announcer *announcer)
+{
+    uint64_t half_step_ms = timeout_ms(announcer) / STEPS_PER_TIMEOUT / 2;
+    return half_step_ms < TICK_MS_MAX ? half_step_ms : TICK_MS_MAX;
+}
+
+struct sr_announcer_summary sr_announcer_summary(const struct sr_announcer *announcer)
+{
+    pthread_mutex_lock(&summary_mutex);
+    struct sr_announcer_summary summary = announcer->summary;
+    pthread_mutex_unlock(&summary_mutex);
+    return summary;
+}
+
+bool sr_announcer_has_checked(struct sr_announcer *announcer, uint64_t since_ms)
+{
+    atomic_store(&announcer->wanted_ms, since_ms);
+    return atomic_load(&announcer->checked_ms) >= since_ms;
+}
+
+/* Logs @reason, unless it was the last problem too. */
+static void log_problem(struct sr_announcer *announcer, const char *message, const char *reason)
+{
+    if (strcmp(announcer->logged, reason) != 0) {
+        (void)snprintf(announcer->logged, sizeof(announcer->logged), "%s", reason);
+        sr_log(SR_LOG_WARN, "backup", message, "target=%s reason=\"%s\"", announcer->config->name,
+               reason);
+    }
+}
+
+/* ---- Heartbeats ---- */
+
+static void observe(struct sr_silence *silence, uint64_t seen, uint64_t elapsed_ms)
+{
+    silence->elapsed_ms = seen == silence->seen ? silence->elapsed_ms + elapsed_ms : 0;
+    silence->seen = seen;
+}
+
+/* A long time between two reads counts only in part, and a failed read starts over, because the
+ * target may have been unavailable to the other clusters too. */
+static int read_heartbeats(struct sr_announcer *announcer, const Strongroom__Generation *own,
+                           struct sr_heartbeats *ret, struct sr_err *err)
+{
+    struct sr_heartbeat newest;
+    int status = sr_heartbeats_read(announcer->keys, own->store_id, ret, &newest, err);
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    uint64_t max_ms = 2 * timeout_ms(announcer) / STEPS_PER_TIMEOUT;
+    uint64_t elapsed_ms =
+        now_ms - announcer->read_ms < max_ms ? now_ms - announcer->read_ms : max_ms;
+    announcer->read_ms = now_ms;
+    if (status == SR_OK) {
+        observe(&announcer->own, sr_heartbeats_of(ret, own->cluster_id), elapsed_ms);
+        observe(&announcer->others, sr_heartbeats_except(ret, own->cluster_id), elapsed_ms);
+    } else {
+        announcer->others.elapsed_ms = 0;
+    }
+    pthread_mutex_lock(&summary_mutex);
+    announcer->summary.newest = status == SR_OK ? newest : announcer->summary.newest;
+    announcer->summary.are_others_silent =
+        status == SR_OK &&
+        (announcer->others.seen == 0 || announcer->others.elapsed_ms >= timeout_ms(announcer));
+    pthread_mutex_unlock(&summary_mutex);
+    return status;
+}
+
+static int64_t backed_up_revision(const struct sr_announcer *announcer)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_store_catalog(announcer->context->store);
+    int64_t revision = 0;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        if (strcmp(chain->target, announcer->config->name) == 0 &&
+            chain->until_revision > revision) {
+            revision = chain->until_revision;
+        }
+    }
+    return revision;
+}
+
+static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Generation *own,
+                           Strongroom__Generation ignored, const struct sr_heartbeats *heartbeats,
+                           struct sr_err *err)
+{
+    if (announcer->own.seen != 0 && announcer->own.elapsed_ms < timeout_ms(announcer) / 4) {
+        return SR_OK;
+    }
+    Strongroom__Heartbeat body = STRONGROOM__HEARTBEAT__INIT;
+    body.cluster_name = sr_unconst(announcer->context->cluster_name);
+    body.member_name = sr_unconst(announcer->context->member_name);
+    body.time_ms = sr_clock_wall_ms();
+    body.timeout_ms = (uint32_t)timeout_ms(announcer);
+    body.backed_up_revision = backed_up_revision(announcer);
+    body.ignored = ignored.number != 0 ? &ignored : NULL;
+    sr_policy_cache_refresh(&announcer->policy, announcer->context->store);
+    struct sr_takeover_keys keys = sr_takeover_keys_of(&announcer->policy.policy);
+    ProtobufCBinaryData values[SR_RECOVERY_KEYS_MAX];
+    for (size_t i = 0; i < keys.count; i++) {
+        values[i] = (ProtobufCBinaryData){SR_SIGNING_BYTES, keys.list[i]};
+    }
+    body.takeover_keys = values;
+    body.n_takeover_keys = keys.count;
+    SR_TRY(sr_heartbeat_write(announcer->keys, own, heartbeats, body, &announcer->is_paused, err));
+    /* The next one is timed from now, not from when a step sees this one. */
+    announcer->own = (struct sr_silence){.seen = announcer->own.seen + 1};
+    if (announcer->is_paused) {
+        log_problem(announcer, "heartbeats are paused",
+                    "the target rejects the deletion of old ones");
+    }
+    return SR_OK;
+}
+
+/* ---- The announcement ---- */
+
+/* The command of a restore or a recovery has announced it at each target that it could reach. This
+ * covers the other targets, those that are added later, and all other kinds of clusters. */
+static int announce(struct sr_announcer *announcer, const Strongroom__Generation *own,
+                    struct sr_err *err)
+{
+    struct sr_store *store = announcer->context->store;
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    char text[SR_GENERATION_TEXT_BYTES];
+    if (sr_store_catalog_epoch(store) == 0) {
+        return SR_OK; /* there is no signing key yet */
+    }
+    SR_TRY(sr_store_backup_secret(store, &secret, err));
+    /* The catalog is read after the secret, so it lists the key that the secret replaced. */
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    SR_TRY(sr_announcement_write(announcer->backups, *own,
+                                 sr_lineage_with(membership->lineage, membership->restored),
+                                 secret->signing_seed, catalog, err));
+    sr_log(SR_LOG_INFO, "backup", "announced the generation", "target=%s generation=\"%s\"",
+           announcer->config->name, sr_generation_text(own, text));
+    return SR_OK;
+}
+
+/* ---- A step ---- */
+
+/* Nothing is written before the region of the target is known to be allowed. The backup jobs report
+ * a failure. */
+static bool may_write(struct sr_announcer *announcer)
+{
+    const struct sr_backup_env *env = &announcer->context->env;
+    struct sr_err ignored = {0};
+    if (env->rank(env->arg) == SR_RANK_NONE) {
+        return false;
+    }
+    announcer->is_probed =
+        announcer->is_probed || (sr_target_probe(announcer->backups, false, &ignored) == SR_OK &&
+                                 sr_target_probe(announcer->keys, false, &ignored) == SR_OK);
+    return announcer->is_probed;
+}
+
+static int run_step(struct sr_announcer *announcer, struct sr_err *err)
+{
+    Strongroom__Generation own = sr_backup_generation(announcer->context);
+    uint64_t began_ms = sr_clock_boot_ms();
+    struct sr_heartbeats heartbeats;
+    struct sr_fence_result fence;
+    SR_TRY(sr_fence_check(announcer->context, announcer->backups, &fence, err));
+    atomic_store(&announcer->checked_ms, began_ms);
+    int status = read_heartbeats(announcer, &own, &heartbeats, err);
+    if (!may_write(announcer)) {
+        return status;
+    }
+    /* An announcement does not wait for the location of the heartbeats, which may be another. */
+    if (!fence.is_announced) {
+        SR_TRY(announce(announcer, &own, err));
+    }
+    SR_TRY(status);
+    return write_heartbeat(announcer, &own, fence.ignored, &heartbeats, err);
+}
+
+static bool is_rehearsal(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    return membership->rehearsal != NULL;
+}
+
+void sr_announcer_step(struct sr_announcer *announcer)
+{
+    const struct sr_backup_context *context = announcer->context;
+    struct sr_err err = {0};
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    bool is_awaited = atomic_load(&announcer->checked_ms) < atomic_load(&announcer->wanted_ms);
+    if (is_rehearsal(context->store)) { /* no generation supersedes it, and it writes nothing */
+        atomic_store(&announcer->checked_ms, sr_clock_boot_ms());
+        return;
+    }
+    /* Until its first heartbeat, a takeover would not notice that this cluster serves. */
+    bool is_ready = context->env.rank(context->env.arg) != SR_RANK_NONE &&
+                    sr_store_catalog_epoch(context->store) != 0 &&
+                    sr_backup_is_current(context->store, context->cluster_id);
+    announcer->due_ms = is_ready && !announcer->was_ready ? now_ms : announcer->due_ms;
+    announcer->was_ready = is_ready;
+    if ((now_ms < announcer->due_ms && !is_awaited) ||
+        !sr_backup_is_current(context->store, context->cluster_id)) {
+        return;
+    }
+    announcer->due_ms = now_ms + timeout_ms(announcer) / STEPS_PER_TIMEOUT;
+    int status = run_step(announcer, &err);
+    if (status == SR_EXISTS) {
+        log_problem(announcer, "found a higher generation at the target", err.text);
+    } else if (status != SR_OK && status != SR_CLOSED) {
+        log_problem(announcer, "failed to read the announcements or store a heartbeat; retrying",
+                    err.text);
+    }
+    /* An idle cluster makes no backup that would fail, so this is all that shows an outage. */
+    bool has_failed = status != SR_OK && context->env.rank(context->env.arg) != SR_RANK_NONE;
+    announcer->failures = has_failed ? announcer->failures + 1 : 0;
+    pthread_mutex_lock(&summary_mutex);
+    (void)snprintf(announcer->summary.failure, sizeof(announcer->summary.failure), "%s",
+                   announcer->failures > STEPS_PER_TIMEOUT ? err.text : "");
+    pthread_mutex_unlock(&summary_mutex);
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Derives, validates, and compares generations.
+ */
+#include "proto/generation.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proto/limits.h"
+
+#define ED25519_KEY_BYTES       32
+#define ED25519_SIGNATURE_BYTES 64
+
+Strongroom__Generation sr_generation_first(uint64_t cluster_id)
+{
+    Strongroom__Generation generation = STRONGROOM__GENERATION__INIT;
+    generation.store_id = cluster_id;
+    generation.number = 1;
+    generation.cluster_id = cluster_id;
+    return generation;
+}
+
+Strongroom__Generation sr_generation_of_promotion(const Strongroom__Promotion *promotion)
+{
+    Strongroom__Generation generation = sr_generation_first(promotion->cluster_id);
+    /* A rehearsal starts another store. Otherwise it, or a cluster promoted from it, would
+     * supersede production. */
+    if (!promotion->rehearsal) {
+        generation.store_id = promotion->store_id;
+        generation.number = promotion->generation_number;
+        generation.start_ms = promotion->started_ms;
+    }
+    return generation;
+}
+
+Strongroom__Generation sr_generation_of_lineage(const Strongroom__Lineage *lineage)
+{
+    /* A restore inherits no promotions, so any that the lineage has are later than it. */
+    if (lineage != NULL && lineage->n_promotions > 0) {
+        return sr_generation_of_promotion(lineage->promotions[lineage->n_promotions - 1]);
+    }
+    if (lineage != NULL && lineage->restored != NULL) {
+        return *lineage->restored->generation;
+    }
+    return (Strongroom__Generation)STRONGROOM__GENERATION__INIT;
+}
+
+Strongroom__Generation sr_generation_of(const Strongroom__Membership *membership,
+                                        const Strongroom__Lineage *lineage, uint64_t cluster_id)
+{
+    if (lineage != NULL && lineage->n_promotions > 0) {
+        return sr_generation_of_lineage(lineage);
+    }
+    return membership->restored != NULL ? *membership->restored->generation
+                                        : sr_generation_first(cluster_id);
+}
+
+bool sr_generation_is_valid(const Strongroom__Generation *generation)
+{
+    return generation != NULL && generation->base.n_unknown_fields == 0 &&
+           generation->store_id != 0 && generation->cluster_id != 0 && generation->number > 0 &&
+           generation->number < SR_GENERATION_NUMBER_MAX;
+}
+
+bool sr_signed_generation_is_valid(const Strongroom__SignedGeneration *restored)
+{
+    if (restored == NULL) {
+        return true;
+    }
+    for (size_t i = 0; i < restored->n_signatures; i++) {
+        const Strongroom__KeySignature *signature = restored->signatures[i];
+        if (signature->base.n_unknown_fields > 0 ||
+            signature->public_key.len != ED25519_KEY_BYTES ||
+            signature->value.len != ED25519_SIGNATURE_BYTES) {
+            return false;
+        }
+    }
+    return restored->base.n_unknown_fields == 0 && sr_generation_is_valid(restored->generation) &&
+           restored->n_signatures <= SR_TAKEOVER_SIGNATURES_MAX;
+}
+
+bool sr_generation_equals(const Strongroom__Generation *a, const Strongroom__Generation *b)
+{
+    return a->store_id == b->store_id && a->number == b->number && a->start_ms == b->start_ms &&
+           a->cluster_id == b->cluster_id;
+}
+
+bool sr_generation_is_higher(const Strongroom__Generation *a, const Strongroom__Generation *b)
+{
+    if (a->store_id != b->store_id) {
+        return false;
+    }
+    if (a->number != b->number) {
+        return a->number > b->number;
+    }
+    /* Two takeovers that did not see each other have the same number. */
+    return a->start_ms != b->start_ms ? a->start_ms > b->start_ms : a->cluster_id > b->cluster_id;
+}
+
+const char *sr_generation_text(const Strongroom__Generation *generation,
+                               char out[SR_GENERATION_TEXT_BYTES])
+{
+    (void)snprintf(out, SR_GENERATION_TEXT_BYTES, "cluster %016" PRIx64 " (generation %" PRIu64 ")",
+                   generation->cluster_id, generation->number);
+    return out;
+}

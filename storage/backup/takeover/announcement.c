@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Names, signs, and validates announcements, and finds the current generation among them.
+ */
+#include "storage/backup/takeover/announcement.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "proto/lineage.h"
+#include "proto/message.h"
+#include "storage/backup/signers.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/signed.h"
+
+#define LABEL            "strongroom announcement 1"
+#define FIELD_CHARS      ((size_t)17) /* a number and its separator */
+#define OBJECT_BYTES_MAX ((size_t)1024 * 1024)
+/* Each takeover adds one to a number that it has seen, so a gap between two numbers consists of
+ * takeovers that this target has missed. A larger gap than this is a forgery, which could otherwise
+ * use up all numbers with one object. */
+#define NUMBER_GAP_MAX 1024
+
+/* ---- Names ---- */
+
+static const char *name_of(const Strongroom__Generation *generation, char out[SR_TARGET_NAME_MAX])
+{
+    (void)snprintf(
+        out, SR_TARGET_NAME_MAX,
+        SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
+        generation->store_id, generation->number, generation->start_ms, generation->cluster_id);
+    return out;
+}
+
+static bool parse_name(const char *name, Strongroom__Generation *ret)
+{
+    const char *fields = name + strlen(SR_ANNOUNCEMENT_PREFIX);
+    char canonical[SR_TARGET_NAME_MAX];
+    if (strlen(fields) != 4 * FIELD_CHARS - 1) {
+        return false;
+    }
+    strongroom__generation__init(ret);
+    ret->store_id = strtoull(fields, NULL, 16);
+    ret->number = strtoull(fields + FIELD_CHARS, NULL, 16);
+    ret->start_ms = strtoull(fields + 2 * FIELD_CHARS, NULL, 16);
+    ret->cluster_id = strtoull(fields + 3 * FIELD_CHARS, NULL, 16);
+    return sr_generation_is_valid(ret) && strcmp(name_of(ret, canonical), name) == 0;
+}
+
+static int list_names(struct sr_target *target, uint64_t store_id, sr_target_each_cb each,
+                      void *arg, struct sr_err *err)
+{
+    char prefix[SR_TARGET_NAME_MAX] = SR_ANNOUNCEMENT_PREFIX;
+    if (store_id != 0) {
+        (void)snprintf(prefix, sizeof(prefix), SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-", store_id);
+    }
+    return sr_target_list(target, prefix, each, arg, err);
+}
+
+static int add_generation(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct sr_announced *announced = arg;
+    Strongroom__Generation generation;
+    (void)err;
+    if (!parse_name(object->name, &generation)) {
+        return SR_OK;
+    }
+    if (announced->count == SR_ANNOUNCED_MAX) {
+        announced->count--;
+        memmove(announced->list, announced->list + 1, announced->count * sizeof(generation));
+    }
+    announced->list[announced->count++] = generation;
+    return SR_OK;
+}
+
+int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr_announced *ret,
+                          struct sr_err *err)
+{
+    ret->count = 0;
+    return list_names(target, store_id, add_generation, ret, err);
+}
+
+static int raise_number(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    uint64_t *number = arg;
+    Strongroom__Generation generation;
+    (void)err;
+    if (parse_name(object->name, &generation) && generation.number > *number &&
+        generation.number - *number <= NUMBER_GAP_MAX) {
+        *number = generation.number;
+    }
+    return SR_OK;
+}
+
+int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, uint64_t *number,
+                                  struct sr_err *err)
+{
+    return list_names(target, store_id, raise_number, number, err);
+}
+
+/* ---- Reading ---- */
+
+static bool is_valid(const Strongroom__Announcement *body, const Strongroom__Generation *named)
+{
+    for (size_t i = 0; i < body->n_retired_keys; i++) {
+        const Strongroom__RetiredKey *previous = body->retired_keys[i];
+        if (i == SR_BACKUP_RETIRED_KEYS_MAX || previous->public_key.len != SR_SIGNING_BYTES ||
+            previous->signature.len != SR_SIGNATURE_BYTES) {
+            return false;
+        }
+    }
+    if (body->generation == NULL || body->lineage == NULL || !sr_lineage_is_valid(body->lineage)) {
+        return false;
+    }
+    /* The operator's signature is in the lineage, so that must be of the same generation. */
+    Strongroom__Generation expected = sr_generation_of_lineage(body->lineage);
+    if (expected.number == 0) {
+        expected = sr_generation_first(named->cluster_id);
+    }
+    return sr_generation_equals(body->generation, named) && sr_generation_equals(&expected, named);
+}
+
+static void unpack(struct sr_bytes file, struct sr_announcement *ret)
+{
+    const ProtobufCMessageDescriptor *descriptor = &strongroom__announcement__descriptor;
+    SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
+    size_t size = 0;
+    if (sr_signed_open(LABEL, file, &payload, &size, ret->signer, &(struct sr_err){0}) == SR_OK &&
+        sr_message_check(descriptor, payload, size, NULL) == SR_OK) {
+        ret->body = strongroom__announcement__unpack(NULL, size, payload);
+    }
+}
+
+int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
+                         struct sr_announcement *ret, struct sr_err *err)
+{
+    char name[SR_TARGET_NAME_MAX];
+    SR_AUTO_PTR(sr_free) uint8_t *file = NULL;
+    size_t size = 0;
+    *ret = (struct sr_announcement){0};
+    int status =
+        sr_target_get_bytes(target, name_of(generation, name), OBJECT_BYTES_MAX, &file, &size, err);
+    if (status != SR_LIMIT) {
+        SR_TRY(status);
+        unpack((struct sr_bytes){file, size}, ret);
+    }
+    if (ret->body == NULL || !is_valid(ret->body, generation)) {
+        sr_announcement_close(ret);
+        return sr_err_set(err, SR_CORRUPT, "%s is not a valid announcement", name);
+    }
+    return SR_OK;
+}
+
+void sr_announcement_close(struct sr_announcement *announcement)
+{
+    sr_message_free(announcement->body);
+    announcement->body = NULL;
+}
+
+bool sr_announcement_descends_from(const struct sr_announcement *announcement,
+                                   const uint8_t key[SR_SIGNING_BYTES])
+{
+    Strongroom__Manifest chain = {.retired_keys = announcement->body->retired_keys,
+                                  .n_retired_keys = announcement->body->n_retired_keys};
+    struct sr_manifest signers = {.body = &chain};
+    memcpy(signers.public_key, announcement->signer, SR_SIGNING_BYTES);
+    return memcmp(announcement->signer, key, SR_SIGNING_BYTES) == 0 ||
+           sr_signers_include(&signers, key);
+}
+
+/* ---- The current generation ---- */
+
+static int end_listing(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    (void)arg;
+    return sr_err_set(err, SR_EXISTS, "%s", object->name);
+}
+
+/* A restore or a recovery announces itself before its node has ever started, and the operator may
+ * abandon it. Only its backups show that it has served. A running node announces all others. */
+static int has_served(struct sr_target *target, const Strongroom__Announcement *body, bool *ret,
+                      struct sr_err *err)
+{
+    char prefix[FIELD_CHARS + 1];
+    *ret = true;
+    if (body->lineage->restored == NULL || body->lineage->n_promotions > 0) {
+        return SR_OK;
+    }
+    (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", body->generation->cluster_id);
+    int status = sr_target_list(target, prefix, end_listing, NULL, err);
+    *ret = status == SR_EXISTS;
+    return *ret ? SR_OK : status;
+}
+
+/* Returns the store of @cluster_id, or else the only store; 0: there are none, or several. */
+static uint64_t choose_store(const struct sr_announced *announced, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < announced->count; i++) {
+        if (announced->list[i].cluster_id == cluster_id) {
+            return announced->list[i].store_id;
+        }
+    }
+    size_t count = announced->count;
+    return count > 0 && announced->list[0].store_id == announced->list[count - 1].store_id
+               ? announced->list[0].store_id
+               : 0;
+}
+
+int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
+                                 struct sr_announcement *ret, struct sr_err *err)
+{
+    struct sr_announced announced;
+    *ret = (struct sr_announcement){0};
+    SR_TRY(sr_announcements_list(target, 0, &announced, err));
+    uint64_t store_id = choose_store(&announced, cluster_id);
+    for (size_t i = announced.count; i-- > 0;) {
+        SR_AUTO(sr_announcement_close) struct sr_announcement candidate = {0};
+        bool is_current = false;
+        if (announced.list[i].store_id != store_id) {
+            continue;
+        }
+        int status = sr_announcement_read(target, &announced.list[i], &candidate, err);
+        if (status != SR_CORRUPT) {
+            SR_TRY(status);
+            SR_TRY(has_served(target, candidate.body, &is_current, err));
+        }
+        if (is_current) {
+            *ret = SR_TAKE(candidate);
+            break;
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Writing ---- */
+
+int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
+                          Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
+                          const Strongroom__BackupCatalog *catalog, struct sr_err *err)
+{
+    struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
+    Strongroom__Announcement body = STRONGROOM__ANNOUNCEMENT__INIT;
+    SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+    uint8_t public_key[SR_SIGNING_BYTES];
+    char name[SR_TARGET_NAME_MAX];
+    if (catalog != NULL) {
+        SR_TRY(sr_ed25519_public(seed, public_key, err));
+        signers.manifest.kind = SR_ARCHIVE_FULL; /* which lists the entire chain */
+        sr_signers_fill(&signers, catalog, public_key);
+    }
+    body.generation = &generation;
+    body.lineage = &lineage;
+    body.retired_keys = signers.manifest.retired_keys;
+    body.n_retired_keys = signers.manifest.n_retired_keys;
+    SR_TRY(sr_signed_pack(LABEL, seed, sr_message_append(&payload, &body.base), &file, err));
+    int status =
+        sr_target_put_bytes(target, name_of(&generation, name), file.data, file.size, NULL, err);
+    return status == SR_EXISTS ? SR_OK : status; /* another member was first */
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Stores and reads the announcements at a target (docs/formats/manifest.md, decision 0200).
+ *
+ * A target is often all that two clusters of one store share. So each generation is announced there
+ * in one object, which is never replaced or deleted:
+ *
+ *   generations/STORE-NUMBER-START-CLUSTER
+ *
+ * The names sort like the generations, so one listing shows whether a higher one exists. That needs
+ * a consistent listing, but no conditional write, which not all servers have.
+ *
+ * Any writer of the target can store an announcement. Nothing here decides whether to trust one:
+ * see node/backup/takeover/fence.h. Functions that take a target block.
+ */
+#ifndef SR_STORAGE_BACKUP_TAKEOVER_ANNOUNCEMENT_H
+#define SR_STORAGE_BACKUP_TAKEOVER_ANNOUNCEMENT_H
+
+#include "proto/backup.pb-c.h"
+#include "proto/generation.h"
+#include "storage/backup/manifest.h"
+#include "storage/target/target.h"
+
+#define SR_ANNOUNCEMENT_PREFIX "generations/"
+#define SR_ANNOUNCED_MAX       64
+
+/* The generations that the names at a target show. */
+struct sr_announced {
+    Strongroom__Generation list[SR_ANNOUNCED_MAX]; /* the last in the order of their names */
+    size_t count;
+};
+
+/* An announcement that is well formed, and signed by the key that it names. */
+struct sr_announcement {
+    Strongroom__Announcement *body; /* it has a generation and a lineage; NULL: there is none */
+    uint8_t signer[SR_SIGNING_BYTES];
+};
+
+/* Lists the generations of the store @store_id, or with 0 of all stores. Fails with the target's
+ * error. */
+int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr_announced *ret,
+                          struct sr_err *err);
+/* Raises @number, which is that of a generation of the store @store_id, to the highest that the
+ * target shows. Numbers that no takeover can have reached are ignored. Fails with the target's
+ * error. */
+int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, uint64_t *number,
+                                  struct sr_err *err);
+
+/* Downloads the announcement of @generation. Close @ret on success. SR_CORRUPT: it is malformed, or
+ * announces another generation. Other errors are the target's. */
+int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
+                         struct sr_announcement *ret, struct sr_err *err);
+/* Finds the highest generation that has served, which is the current one as far as @target shows.
+ * With a @cluster_id that the target announces, only its store counts. ret->body stays NULL if
+ * there is none, or if that leaves several stores. Always close @ret. Fails with the target's
+ * error. */
+int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
+                                 struct sr_announcement *ret, struct sr_err *err);
+void sr_announcement_close(struct sr_announcement *announcement);
+
+/* Announces @generation, unless that has been done. @lineage has the operator's signature of it.
+ * The object is signed with @seed, and lists the keys that precede that one in @catalog, which may
+ * be NULL. SR_CRYPTO, or the target's error. */
+int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
+                          Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
+                          const Strongroom__BackupCatalog *catalog, struct sr_err *err);
+
+/* Whether @announcement is signed by @key, or by a later key of the same key rotation chain. */
+bool sr_announcement_descends_from(const struct sr_announcement *announcement,
+                                   const uint8_t key[SR_SIGNING_BYTES]);
+
+#endif

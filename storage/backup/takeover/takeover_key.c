@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Signs the four fields of a generation with Ed25519 (RFC 8032). A label precedes them, because a
+ * recovery key also signs the results of restore tests.
+ */
+#include "storage/backup/takeover/takeover_key.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/limits.h"
+#include "proto/message.h"
+#include "storage/encryption/curves.h"
+
+#define LABEL "strongroom generation 1"
+
+struct sr_takeover_keys sr_takeover_keys_of(const struct sr_policy *policy)
+{
+    struct sr_takeover_keys keys = {0};
+    char *const *texts = policy->cluster.takeover_keys;
+    size_t count = policy->cluster.takeover_keys_count;
+    if (count == 0 && policy->backup != NULL) {
+        texts = policy->backup->recovery_keys;
+        count = policy->backup->recovery_keys_count;
+    }
+    for (size_t i = 0; i < count && i < SR_RECOVERY_KEYS_MAX; i++) {
+        struct sr_recovery_public key;
+        struct sr_err ignored = {0}; /* the policy was validated */
+        if (sr_recovery_public_parse(texts[i], strlen(texts[i]), &key, &ignored) == SR_OK) {
+            memcpy(keys.list[keys.count++], key.signing_key, SR_SIGNING_BYTES);
+        }
+    }
+    return keys;
+}
+
+bool sr_takeover_keys_include(const struct sr_takeover_keys *keys,
+                              const uint8_t public_key[SR_SIGNING_BYTES])
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        if (memcmp(keys->list[i], public_key, SR_SIGNING_BYTES) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void append_signed_text(const Strongroom__Generation *generation, struct sr_buf *out)
+{
+    sr_buf_append(out, LABEL, sizeof(LABEL));
+    sr_buf_append_u64(out, generation->store_id);
+    sr_buf_append_u64(out, generation->number);
+    sr_buf_append_u64(out, generation->start_ms);
+    sr_buf_append_u64(out, generation->cluster_id);
+}
+
+int sr_generation_sign(const Strongroom__Generation *generation,
+                       const struct sr_recovery_private *const *keys, size_t count,
+                       Strongroom__SignedGeneration **ret, struct sr_err *err)
+{
+    uint8_t values[SR_TAKEOVER_SIGNATURES_MAX][SR_SIGNATURE_BYTES];
+    Strongroom__KeySignature signatures[SR_TAKEOVER_SIGNATURES_MAX];
+    Strongroom__KeySignature *pointers[SR_TAKEOVER_SIGNATURES_MAX];
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    sr_check(count <= SR_TAKEOVER_SIGNATURES_MAX);
+    append_signed_text(generation, &text);
+    for (size_t i = 0; i < count; i++) {
+        SR_TRY(sr_ed25519_sign(keys[i]->signing_seed, sr_buf_bytes(&text), values[i], err));
+        strongroom__key_signature__init(&signatures[i]);
+        signatures[i].public_key =
+            sr_binary_from((struct sr_bytes){keys[i]->public_half.signing_key, SR_SIGNING_BYTES});
+        signatures[i].value = (ProtobufCBinaryData){SR_SIGNATURE_BYTES, values[i]};
+        pointers[i] = &signatures[i];
+    }
+    Strongroom__SignedGeneration result = STRONGROOM__SIGNED_GENERATION__INIT;
+    result.generation = sr_unconst(generation);
+    result.signatures = pointers;
+    result.n_signatures = count;
+    *ret = sr_message_copy(&result.base);
+    return SR_OK;
+}
+
+int sr_generation_verify(const struct sr_policy *policy,
+                         const Strongroom__SignedGeneration *restored, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    struct sr_takeover_keys keys = sr_takeover_keys_of(policy);
+    append_signed_text(restored->generation, &text);
+    for (size_t i = 0; i < restored->n_signatures; i++) {
+        const Strongroom__KeySignature *signature = restored->signatures[i];
+        if (sr_takeover_keys_include(&keys, signature->public_key.data) &&
+            sr_ed25519_verify(signature->public_key.data, sr_buf_bytes(&text),
+                              signature->value.data, &(struct sr_err){0}) == SR_OK) {
+            return SR_OK;
+        }
+    }
+    return sr_err_set(err, SR_REJECTED, "no takeover key of this cluster's policy has signed it");
+}

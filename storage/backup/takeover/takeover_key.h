@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Signs and verifies the generation of a restore or a recovery (decision 0200).
+ *
+ * A signed generation stops every lower one for good, so write access to a target or an
+ * administrator's certificate must not be enough to make one. The signer is a takeover key: a key
+ * pair in the format of a recovery key, whose public half the policy lists. It depends on no CA,
+ * which may have been replaced since an old machine last ran.
+ *
+ * Any thread.
+ */
+#ifndef SR_STORAGE_BACKUP_TAKEOVER_TAKEOVER_KEY_H
+#define SR_STORAGE_BACKUP_TAKEOVER_TAKEOVER_KEY_H
+
+#include "proto/generation.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/policy/policy.h"
+
+/* The Ed25519 public halves of the takeover keys of one cluster. */
+struct sr_takeover_keys {
+    uint8_t list[SR_RECOVERY_KEYS_MAX][SR_SIGNING_BYTES];
+    size_t count;
+};
+
+/* Returns the keys of the valid @policy. Without cluster.takeover_keys, those are its recovery
+ * keys. */
+struct sr_takeover_keys sr_takeover_keys_of(const struct sr_policy *policy);
+bool sr_takeover_keys_include(const struct sr_takeover_keys *keys,
+                              const uint8_t public_key[SR_SIGNING_BYTES]);
+
+/* Returns @generation with a signature by each of the @count @keys, at most
+ * SR_TAKEOVER_SIGNATURES_MAX. Free @ret with sr_message_free. SR_CRYPTO. */
+int sr_generation_sign(const Strongroom__Generation *generation,
+                       const struct sr_recovery_private *const *keys, size_t count,
+                       Strongroom__SignedGeneration **ret, struct sr_err *err);
+/* Checks that a takeover key of @policy has signed the valid @restored. SR_REJECTED. */
+int sr_generation_verify(const struct sr_policy *policy,
+                         const Strongroom__SignedGeneration *restored, struct sr_err *err);
+
+#endif

@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a restore, a recovery, and a promotion stop every lower generation, and that nothing else does
+(docs/operations/takeovers.md)."""
+
+import contextlib
+import re
+import shutil
+import signal
+import time
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, accept_losses, losses
+from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
+from harness.failover import EXIT_SUPERSEDED, lose, promote, replicate
+
+GATE_EXPIRED = "serving without having checked every backup target"
+
+
+@pytest.fixture
+def site(tmp_path, request):
+    made = Site(tmp_path, **getattr(request, "param", {}))
+    yield made
+    made.close()
+
+
+def can_write(node):
+    with contextlib.suppress(grpc.RpcError), node.channel() as channel:
+        rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"bed/7", value=b"taken"), timeout=ATTEMPT_TIMEOUT_S)
+        return True
+    return False
+
+
+def assert_writes_wait_for_the_target(node):
+    """On a slow machine, the wait can expire during the attempt."""
+    wait_for(node.status, f"{node.name} to respond")
+    assert not can_write(node) or GATE_EXPIRED in node.log()
+
+
+def generation(cluster):
+    return int(re.search(r"generation: (\d+) of store", cluster.strongroom("backup", "status", check=False).stdout)[1])
+
+
+def wait_ignored(cluster):
+    wait_for(lambda: any(name == "takeover_unverified" for name, _ in cluster.findings()), "the finding")
+
+
+# ---- The old cluster ----
+
+def test_an_old_quorum_that_is_powered_on_accepts_no_write(site):
+    site.run()
+    site.first.kill()
+    new = site.restored()
+    assert (generation(new), new.get("bed/7")) == (2, "free")
+    new.nodes[0].kill()
+    with unreachable(site.target):
+        site.first.start()
+        assert_writes_wait_for_the_target(site.first)
+    assert site.first.wait_exit() == EXIT_SUPERSEDED
+    with unreachable(site.target):  # it remembers
+        assert site.first.run_once().returncode == EXIT_SUPERSEDED
+
+
+def test_an_old_quorum_that_was_paused_accepts_no_write(site):
+    site.run()
+    site.first.process.send_signal(signal.SIGSTOP)
+    paused = time.monotonic()
+    site.restored().nodes[0].kill()
+    time.sleep(max(0, paused + 6 - time.monotonic()))  # longer than SR_GATE_PAUSE_MS
+    with unreachable(site.target):
+        site.first.process.send_signal(signal.SIGCONT)
+        assert_writes_wait_for_the_target(site.first)
+    assert site.first.wait_exit() == EXIT_SUPERSEDED
+
+
+@pytest.mark.parametrize("site", [{"size": 3}], indirect=True)
+def test_an_unreachable_target_stops_no_cluster(site):
+    site.run()
+    with unreachable(site.target):
+        lose(site.nodes)
+        for node in site.nodes:
+            node.start()
+        wait_for(lambda: can_write(site.first), "a write")
+        assert GATE_EXPIRED in site.cluster.wait_leader().log()
+
+
+@pytest.mark.parametrize("site", [{"size": 3}], indirect=True)
+def test_a_node_that_has_rejoined_leads_without_waiting_for_a_target(site):
+    site.run()
+    with unreachable(site.target):
+        leader = site.cluster.wait_leader()
+        for node in site.cluster.followers():
+            assert node.stop() == 0
+            node.start()
+            site.cluster.wait_ready()
+            site.cluster.wait_caught_up()
+        assert leader.stop() == 0
+        successor = site.cluster.wait_leader()
+        wait_for(lambda: can_write(successor), "a write")
+    assert GATE_EXPIRED not in successor.log()
+
+
+@pytest.mark.parametrize("site", [{"size": 3}], indirect=True)
+def test_without_backups_the_old_members_learn_of_a_recovery_from_the_new_one(site):
+    for node in site.nodes:
+        node.backup, node.takeover_keys = None, [site.public_key]
+        node.write_config()
+    site.cluster.start()
+    lose(site.nodes)
+    n1, n2, n3 = site.nodes
+    source = RecoverySource(n1)
+    move(n1, "recovered")
+    assert any("no takeover key" in loss for loss in losses(recover(site.cluster, n1, [source])))
+    assert accept_losses(recover(site.cluster, n1, [source], "--takeover-key", site.key), JUST_STOPPED).returncode == 0
+    n1.start()
+    wait_for(lambda: can_write(n1), "the new cluster")
+    for node in n2, n3:
+        node.start()
+    assert [node.wait_exit() for node in (n2, n3)] == [EXIT_SUPERSEDED] * 2
+    assert can_write(n1)
+
+
+# ---- Takeovers that do not descend from each other ----
+
+def test_the_second_restore_of_a_backup_stops_the_first(site):
+    site.run()
+    lost = site.first.stored_cluster_id()
+    site.first.kill()
+    first = site.restored()
+    first.nodes[0].kill()
+    second = site.spare()
+    assert accept_losses(site.restore_on(second, "--cluster", lost), SERVED_SINCE).returncode == 0
+    first.nodes[0].start()  # before the second has ever run
+    assert first.nodes[0].wait_exit() == EXIT_SUPERSEDED
+    second.start()
+    site.back_up(second)
+    assert generation(second) == 3
+
+
+@pytest.mark.parametrize("site", [{"standbys": 1}], indirect=True)
+def test_of_a_restore_and_a_promotion_only_the_later_one_keeps_running(site):
+    site.run()
+    [standby] = site.cluster.secondary
+    replicate(site.cluster)
+    lose(site.nodes)
+    restored = site.spare()
+    config = restored.nodes[0].config()  # it needs both of these to verify a promotion
+    config["cluster"]["failover_operators"] = ["failover"]
+    with open(restored.pki.path("ca.crt"), "ab") as cas:
+        cas.write(site.cluster.pki.read("ca.crt"))
+    restored.nodes[0].write_config(config)
+    site.restored(spare=restored)
+    with unreachable(site.target):  # so the regions do not see each other
+        standby.start()
+        promote(site.cluster)
+        wait_for(lambda: can_write(standby), "the promoted cluster")
+    assert restored.nodes[0].wait_exit() == EXIT_SUPERSEDED
+    site.cluster.nodes = [standby]
+    site.back_up(site.cluster)
+
+
+# ---- What stops nothing ----
+
+def test_a_key_that_the_policy_does_not_list_stops_nothing(site):
+    site.first.takeover_keys = [site.new_key("safe")[1]]
+    site.run()
+    site.first.kill()
+    site.restored("no takeover key").nodes[0].kill()
+    site.cluster.start()
+    wait_ignored(site.cluster)
+    site.cluster.still_serves()
+
+
+def test_a_forged_announcement_raises_an_alert_and_stops_nothing(site):
+    site.run()
+    [genuine] = (site.target / "generations").iterdir()
+    store = genuine.name.split("-")[0]
+    shutil.copy(genuine, genuine.with_name(f"{store}-{2:016x}-{0:016x}-{7:016x}"))
+    genuine.with_name(f"{store}-{2 ** 52:016x}-{0:016x}-{8:016x}").write_text("not an announcement")
+    wait_ignored(site.cluster)
+    site.cluster.put("bed/7", "taken")
+    site.back_up(site.cluster)
+    site.first.kill()
+    new = site.restored()
+    assert (generation(new), new.get("bed/7")) == (3, "taken")
+    site.first.start()
+    assert site.first.wait_exit() == EXIT_SUPERSEDED

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads and accepts the losses that `backup restore` and `cluster recover` list (docs/operations/takeovers.md)."""
+
+import json
+import re
+import subprocess
+
+from harness.cluster import WAIT_TIMEOUT_S
+
+JUST_STOPPED = "a file was changed in the last minute"
+SERVED_SINCE = "has served since"
+TAKEN_OVER_SINCE = "has taken over since"
+LATER_BACKUPS = "has later backups"
+
+
+def losses(result):
+    """Returns the text of each loss that the command printed, as text or as JSON."""
+    lines = [json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")]
+    return [line["text"] for line in lines if line["type"] == "loss"] + re.findall(r"^  LOSS +(.*)", result.stdout, re.M)
+
+
+def accept_losses(rejected, *expected):
+    """Runs a rejected command again with the --accept that it printed, and returns the result. Each loss must contain
+    one of the expected texts, so that a test never accepts a loss that it did not cause."""
+    digest = re.search(r"--accept ([0-9a-f]+)", rejected.stderr)
+    assert rejected.returncode == 1 and digest and losses(rejected), rejected.stdout + rejected.stderr
+    assert all(any(text in loss for text in expected) for loss in losses(rejected)), losses(rejected)
+    return subprocess.run([*rejected.args, "--accept", digest[1]], capture_output=True, text=True,
+                          timeout=WAIT_TIMEOUT_S, check=False)
