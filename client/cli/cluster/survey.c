@@ -85,16 +85,77 @@ static void add_members(struct survey *survey, const Strongroom__Membership *mem
     }
 }
 
-/* The node that responded is called at the address that worked, which need not be its own URL. */
+/* One of the endpoints that the operator gave, before its member is known. */
+struct probe {
+    struct sr_remote remote;
+    const sr_failover_status *status; /* NULL: no response */
+    pthread_t thread;
+};
+
+static void *run_probe(void *arg)
+{
+    struct probe *probe = arg;
+    probe->status = survey_status(&probe->remote, &(struct sr_err){0});
+    return NULL;
+}
+
+/* The node is called at the address that worked, which need not be its own URL. */
+static void add_responder(struct survey *survey, const sr_failover_status *status, char *endpoint)
+{
+    const Strongroom__MemberInfo *member =
+        sr_cluster_member(status->membership, status->header->member_id);
+    if (member != NULL) {
+        add_peer(survey, member, &endpoint, 1);
+    }
+}
+
+static bool is_known(const struct survey *survey, const char *endpoint)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct sr_remote *remote = &survey->peers[i].remote;
+        for (size_t j = 0; j < remote->endpoint_count; j++) {
+            if (strcmp(remote->endpoints[j], endpoint) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A standby that was down knows none of the members that were added meanwhile. If its response were
+ * the only source, the command would promote it alone, and lose the writes that they have. */
+static void add_unknown_endpoints(struct survey *survey)
+{
+    const struct sr_remote *remote = survey->remote;
+    SR_AUTO_PTR(sr_free) struct probe *probes = sr_zalloc(remote->endpoint_count * sizeof(*probes));
+    size_t count = 0;
+    for (size_t i = 0; i < remote->endpoint_count; i++) {
+        if (!is_known(survey, remote->endpoints[i])) {
+            struct probe *probe = &probes[count++];
+            sr_remote_open_like(&probe->remote, remote);
+            sr_remote_redirect(&probe->remote, &remote->endpoints[i], 1);
+            probe->remote.timeout_ms = SURVEY_TIMEOUT_MS;
+            sr_check(sr_thread_start(&probe->thread, "sr-survey", run_probe, probe) == 0);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        pthread_join(probes[i].thread, NULL);
+        if (probes[i].status != NULL) {
+            add_responder(survey, probes[i].status, probes[i].remote.endpoints[0]);
+        }
+        sr_remote_close(&probes[i].remote);
+    }
+}
+
 void survey_open(struct survey *survey, const struct sr_remote *remote,
                  const sr_failover_status *first, const char *region)
 {
-    char *endpoint = (char *)(uintptr_t)remote->last_endpoint;
     survey->remote = remote;
     survey->region = region;
     survey->start_ns = sr_clock_monotonic_ns();
-    add_peer(survey, sr_cluster_member(first->membership, first->header->member_id), &endpoint, 1);
+    add_responder(survey, first, (char *)(uintptr_t)remote->last_endpoint);
     add_members(survey, first->membership);
+    add_unknown_endpoints(survey);
 }
 
 static void *query(void *arg)

@@ -41,7 +41,8 @@ const sr_failover_status *survey_call(struct sr_remote *remote, const char *meth
                                       const ProtobufCMessage *request, struct sr_err *err);
 const sr_failover_status *survey_status(struct sr_remote *remote, struct sr_err *err);
 
-/* Starts from @first, the last response of @remote. @survey is zeroed, and borrows the rest. */
+/* Starts from @first, the last response of @remote, and calls the other endpoints of @remote, whose
+ * members @first may not know. @survey is zeroed, and borrows the rest. */
 void survey_open(struct survey *survey, const struct sr_remote *remote,
                  const sr_failover_status *first, const char *region);
 /* Calls the members in parallel, and sets the result. */

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import socket
+import subprocess
 import time
 
 import grpc
@@ -14,9 +15,9 @@ import pytest
 from harness import messages
 from harness.admin import wait_durable
 from harness.audit import cluster as audit
-from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.recover import RecoverySource, add, move, recover
 from harness.backup.takeover import JUST_STOPPED, accept_losses
-from harness.cluster import Cluster, wait_for
+from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
 from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, call, lose, new_decision, promote, rejected_promotion, step
@@ -266,6 +267,32 @@ def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make
     cluster.strongroom("member", "wait", "s3", nodes=[s1])
     assert roles(cluster)["s3"] == "voter"
     assert records(s1, revision=first) == {b"a": b"0"}  # the skipped revisions do not count as retained ones
+
+
+def test_standbys_that_the_first_endpoint_does_not_know_are_surveyed(make):
+    cluster = make(1, 1)
+    [n1], [s1] = cluster.primary, cluster.secondary
+    replicate(cluster)
+    s1.stop()
+    added = []
+    for name, zone in ("s2", "y"), ("s3", "z"):
+        token = cluster.dir / f"{name}.token"
+        added.append(cluster.new_node(name, zone, token, "secondary", True))
+        add(cluster, added[-1], "--region", "secondary", "--standby", "--token-file", token, nodes=[n1])
+        added[-1].start()
+        cluster.strongroom("member", "wait", name, nodes=[n1])
+    put(n1, b"a", b"not on s1")
+    replicate(cluster, added)
+    lose([n1])
+    s1.start()
+    wait_leaderless([s1, *added])
+    # The command keeps waiting for s1, which knows no other member and must be rebuilt.
+    with subprocess.Popen([STRONGROOM, "cluster", "promote"], env=cluster.environment([s1, *added], "failover")) as command:
+        try:
+            wait_for(lambda: cluster.can_read(added[0]), "the new cluster")
+        finally:
+            command.kill()
+    assert cluster.get("a", nodes=added) == "not on s1"
 
 
 def test_lost_writes_include_those_of_a_hidden_subject(make):
