@@ -27,7 +27,9 @@ function(strongroom_test name source)
     endif()
     if("single-threaded" IN_LIST ARG_LABELS)
         target_link_libraries(test_${name} PRIVATE unit_single_threaded)
+        set(timeout 3600) # `tests/run --all` gives these only the time that other tests leave
     else()
+        set(timeout 900)
         add_dependencies(unit-threaded test_${name})
     endif()
     if("unsanitized" IN_LIST ARG_LABELS)
@@ -37,7 +39,7 @@ function(strongroom_test name source)
     endif()
     list(PREPEND ARG_LABELS unit)
     add_test(NAME unit.${name} COMMAND test_${name})
-    set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900 ENVIRONMENT "${malloc}"
+    set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${timeout} ENVIRONMENT "${malloc}"
         FAIL_REGULAR_EXPRESSION "GROUP TEARDOWN") # cmocka prints that failure, but exits with 0
     # The longest tests start first, so that they do not run alone at the end.
     set(longest simulation store_pages restore_signer restore_clocks peers_members archive_memory
