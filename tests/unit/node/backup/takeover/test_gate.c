@@ -44,7 +44,7 @@ static void a_start_and_a_long_pause_each_need_a_new_check(void **state)
         assert_true(is_open(&gate));
     }
 
-    checked_ms = __wrap_sr_clock_boot_ms(); /* it may have ended after the pause */
+    checked_ms = __wrap_sr_clock_boot_ms(); /* a check that the pause interrupts */
     paused_ms += SR_GATE_PAUSE_MS;
     assert_false(is_open(&gate));
     checked_ms = __wrap_sr_clock_boot_ms();
