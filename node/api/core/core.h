@@ -273,7 +273,7 @@ struct sr_api {
     struct sr_msg wakeup; /* posted by api_schedule_poll */
     bool wakeup_posted;
     bool failure_logged;
-    bool is_learner;  /* as of the last tick, like the next two */
+    bool is_learner;  /* as of the last tick, or a learner's last call, like the next two */
     bool is_standby;  /* a learner that is a standby, or that a switchover is making a voter */
     bool forwards;    /* such a learner has caught up, and serves all calls as a follower does */
     bool is_draining; /* new streams are rejected */

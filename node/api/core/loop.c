@@ -181,8 +181,14 @@ static void on_drain(void *arg)
 
 static void on_call(void *arg, struct sr_call *call)
 {
-    refresh_env(arg);
-    api_dispatch(arg, call, 0);
+    struct sr_api *api = arg;
+    refresh_env(api);
+    /* Otherwise a new voter would reject calls until the next tick, although it already reports its
+     * promotion. Voters skip this, because it takes a lock. */
+    if (api->is_learner) {
+        refresh_role(api);
+    }
+    api_dispatch(api, call, 0);
 }
 
 static struct sr_rpc_account *account_of(void *arg, const struct sr_call *call)

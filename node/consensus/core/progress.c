@@ -187,6 +187,11 @@ size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress ou
     const struct sr_core_progress *progress = &core->progress;
     for (size_t i = 0; i < progress->count; i++) {
         out[i] = progress->members[i];
+        /* The leader reports a promotion before this node has stored it. Until then the node
+         * rejects calls, so `member wait` must not see a voter here. */
+        if (out[i].id == core->options.self && out[i].role == SR_ROLE_VOTER) {
+            out[i].role = sr_core_role(core, core->options.self);
+        }
     }
     *ret_at_ms = progress->known ? progress->at_ms : 0;
     return progress->count;

@@ -66,6 +66,9 @@ def parse(case):
         errors = re.findall(r"^E +(\S.*)", problem.text or "", re.M)
         message = problem.get("message", "")
         reason = errors[0] if errors and problem.tag == "error" else message.partition("\n")[0]
+        # The first line of a gRPC error names only its class.
+        if status := re.search(r"status = StatusCode\.(\w+)\s+details = (.*)", message + "\n".join(errors)):
+            reason = f"{status[1]}: {status[2]}" if reason.endswith("terminated with:") else reason
         return Result("failed", name, reason, seconds), problem.text or ""
     if problem is not None:
         return Result("failed", name, reason_in(output), seconds), output

@@ -85,6 +85,30 @@ static void test_a_node_joins_and_gets_its_vote(void **state)
     finish();
 }
 
+/* `member wait` relies on this: a node rejects calls until its own configuration has the vote. */
+static void test_a_node_does_not_report_a_vote_that_it_lacks(void **state)
+{
+    (void)state;
+    begin(1, 2, 0);
+    become(0x1, 0x2, 0);
+    join(1);
+    assert_true(sim_run(&sim, 5000, settled));
+    struct sr_core *learner = sim.nodes[1].core;
+    Strongroom__MemberProgress promoted = STRONGROOM__MEMBER_PROGRESS__INIT;
+    promoted.id = 2;
+    promoted.role = SR_ROLE_VOTER;
+    Strongroom__Progress report = STRONGROOM__PROGRESS__INIT;
+    report.term = raft_current_term(raft_of(1));
+    report.members = (Strongroom__MemberProgress *[]){&promoted};
+    report.n_members = 1;
+    sr_core_progress_received(learner, sr_core_peer(learner, 1), &report);
+    struct sr_member_progress members[SR_MEMBERS_MAX];
+    uint64_t at_ms = 0;
+    assert_int_equal(sr_core_progress(learner, members, &at_ms), 1);
+    assert_int_equal(members[0].role, SR_ROLE_LEARNER);
+    finish();
+}
+
 static void test_a_node_that_joins_does_not_stand_for_election(void **state)
 {
     (void)state;
@@ -641,6 +665,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_node_joins_and_gets_its_vote),
+        cmocka_unit_test(test_a_node_does_not_report_a_vote_that_it_lacks),
         cmocka_unit_test(test_a_node_that_joins_does_not_stand_for_election),
         cmocka_unit_test(test_a_learner_detects_a_missing_leader),
         cmocka_unit_test(test_a_sole_voter_flushes_the_membership_before_adding_a_voter),

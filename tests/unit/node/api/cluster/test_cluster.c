@@ -616,8 +616,7 @@ static void a_learner_serves_only_some_calls(void **state)
     iterate_until_idle(world);
     release(expect_reply(read, &etcdserverpb__range_response__descriptor));
     consensus.info.role = SR_ROLE_VOTER;
-    advance(world, 0);
-    put(world, "k", "v");
+    put(world, "k", "v"); /* before the next tick */
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, world_open, world_close)
