@@ -19,6 +19,7 @@ from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
 from harness.failover import EXIT_SUPERSEDED, lose, promote, replicate
 
 GATE_EXPIRED = "serving without having checked every backup target"
+GATE_WAIT_S = 10  # SR_GATE_WAIT_MS
 
 
 @pytest.fixture
@@ -82,26 +83,43 @@ def test_an_unreachable_target_stops_no_cluster(site):
     site.run()
     with unreachable(site.target):
         lose(site.nodes)
+        started = time.monotonic()
         for node in site.nodes:
             node.start()
         wait_for(lambda: can_write(site.first), "a write")
-        assert GATE_EXPIRED in site.cluster.wait_leader().log()
+        assert time.monotonic() - started > GATE_WAIT_S - 0.01  # the node counts whole milliseconds
+        # Only the first leader that serves must have waited, and it need not lead any more.
+        wait_for(lambda: any(GATE_EXPIRED in node.log() for node in site.nodes), "the warning")
 
 
 @pytest.mark.parametrize("site", [{"size": 3}], indirect=True)
 def test_a_node_that_has_rejoined_leads_without_waiting_for_a_target(site):
+    log_starts = {}
+
+    def has_waited(node):
+        return GATE_EXPIRED in node.log()[log_starts[node]:]
+
+    def rejoins(node):
+        """On a slow machine, the node can be elected, or its wait can expire, before it has followed a leader."""
+        assert node.stop() == 0
+        log_starts[node] = len(node.log())
+        node.start()
+        site.cluster.wait_ready()
+        # The leader's report of the members' progress also shows a follower that the leader serves.
+        wait_for(lambda: all(member["up"] and member["caught_up"] for member in site.cluster.members([node])["members"].values()),
+                 f"{node.name} to have the leader's report")
+        return not has_waited(node)
+
     site.run()
     with unreachable(site.target):
         leader = site.cluster.wait_leader()
-        for node in site.cluster.followers():
-            assert node.stop() == 0
-            node.start()
-            site.cluster.wait_ready()
-            site.cluster.wait_caught_up()
+        for node in site.nodes:
+            if node is not leader:
+                wait_for(lambda: rejoins(node), f"{node.name} to rejoin as a follower")
         assert leader.stop() == 0
         successor = site.cluster.wait_leader()
         wait_for(lambda: can_write(successor), "a write")
-    assert GATE_EXPIRED not in successor.log()
+    assert not has_waited(successor)
 
 
 @pytest.mark.parametrize("site", [{"size": 3}], indirect=True)
