@@ -18,13 +18,22 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
     node.write_config()
     (tmp_path / "new").mkdir()
     old, new = f"file://{deployment.target}", f"file://{tmp_path}/new"
+
+    def use_targets(**urls):
+        def is_backed_up():
+            created = cluster.strongroom("backup", "create", check=False)
+            return created.returncode == 0 and {name for name in ("far", "new") if f"{name}: " in created.stdout} == set(urls)
+        cluster.apply_policy({"backup.targets": [{"name": name, "url": url} for name, url in urls.items()]})
+        wait_for(is_backed_up, f"a backup to exactly {list(urls)}")
+
     with closing(deployment.cluster) as cluster:
         cluster.start()
-        put(node, b"person/1/notes", b"before")
-        before = cluster.revision()
         deployment.wait_backed_up()
-        cluster.apply_policy({"backup.targets": [{"name": "new", "url": new}]})
-        wait_for(lambda: "new: " in cluster.strongroom("backup", "create", check=False).stdout, "the new target")
+        # A restore from the old target learns of the new one only from the policy in its newest backup.
+        use_targets(far=old, new=new)
+        put(node, b"person/1/notes", b"before")
+        before = deployment.wait_backed_up()
+        use_targets(new=new)
         cluster.strongroom("backup", "remove-target", "far")
         put(node, b"person/1/notes", b"after")
         after = cluster.revision()
