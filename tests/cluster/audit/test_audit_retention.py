@@ -12,7 +12,7 @@ from harness.audit.cluster import Chaos, configure, now, search, status, verify
 from harness.audit.report import Report
 from harness.backup.recover import RecoverySource, add, move, recover
 from harness.backup.restore import BackedUpCluster
-from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.backup.takeover import JUST_STOPPED, accept_losses, wait_announced
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
 from harness.runbook import Runbook
@@ -88,6 +88,7 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
 def test_the_audit_log_survives_quorum_loss_and_new_members(deployment):
     cluster = deployment.cluster
     survivor, second, third = cluster.nodes
+    wait_announced(deployment.target, survivor.stored_cluster_id())  # an empty target would be a loss
     cluster.put("person/1", "x", nodes=[survivor])
     head = status(cluster)["log"]["head"]
     third.kill()

@@ -10,6 +10,7 @@ import time
 from harness import search
 from harness.backup.local import backup_cluster  # noqa: F401
 from harness.backup.local import DAY_MS
+from harness.backup.takeover import wait_announced
 from harness.cluster import STRONGROOM, wait_for
 from harness.process import preload
 
@@ -219,6 +220,7 @@ def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluste
     backups.wait_full_backups(1)
     cluster.put("key", "value")
     cluster.strongroom("backup", "create")
+    wait_announced(backups.target, cluster.nodes[0].stored_cluster_id())
     for node in cluster.nodes:
         node.kill()
     lost, = {path.relative_to(backups.target).parts[0] for path in stored_files(backups)}

@@ -9,7 +9,7 @@ import pytest
 
 from harness.backup.disasters import undo_takeover
 from harness.backup.restore import BackedUpCluster
-from harness.backup.takeover import LATER_BACKUPS, losses
+from harness.backup.takeover import LATER_BACKUPS, losses, wait_announced
 from harness.cluster import wait_for
 from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
 from harness.failover import promote, replicate, wait_leaderless
@@ -45,9 +45,10 @@ def fail_over(regions):
     if not standby.is_running():
         standby.start()
         wait_leaderless([standby])
-    promote(regions.cluster)
+    promoted = promote(regions.cluster)["cluster"]
     regions.cluster.nodes = [standby]
     regions.cluster.strongroom("backup", "create")
+    wait_announced(regions.target, promoted)
 
 
 def undo_promotion(regions, primary, standby):

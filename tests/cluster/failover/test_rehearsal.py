@@ -10,7 +10,7 @@ from harness.audit import cluster as audited
 from harness.backup.disasters import undo_takeover
 from harness.backup.recover import RecoverySource, recover
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
-from harness.backup.takeover import JUST_STOPPED, losses
+from harness.backup.takeover import JUST_STOPPED, losses, wait_announced
 from harness.cluster import free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.failover import EXIT_SUPERSEDED, call, new_decision, promote, rejected_promotion, step, wait_leaderless
@@ -176,6 +176,7 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
 def test_a_promotion_is_undone_from_a_disk_that_has_not_seen_it(promoted):
     cluster, (primary, standby) = promoted.cluster, promoted.all
     standby_cluster = f"{standby.status().header.cluster_id:016x}"
+    wait_announced(promoted.target, standby_cluster)
     standby.kill()
     cluster.nodes = [primary]
     assert f"cluster {standby_cluster} (" in str(losses(undo_takeover(promoted, [primary])))

@@ -6,7 +6,7 @@ import shutil
 import time
 
 from harness.backup import recover as recovering
-from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses
+from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses, wait_announced
 from harness.cluster import wait_for
 from harness.runbook import Runbook, blocks
 
@@ -14,6 +14,7 @@ from harness.runbook import Runbook, blocks
 def restore(deployment, first):
     """The machines come back empty and start by themselves, before the operator follows the runbook."""
     lost = first.stored_cluster_id()
+    wait_announced(deployment.target, lost)
     deployment.end()
     for node in deployment.nodes:
         node.start()

@@ -7,8 +7,8 @@ import pathlib
 import re
 import subprocess
 
-from harness.backup.restore import BackedUpCluster, listing
-from harness.backup.takeover import accept_losses
+from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import accept_losses, wait_announced
 from harness.cluster import STRONGROOM, Cluster, wait_for
 
 
@@ -26,11 +26,11 @@ class Site(BackedUpCluster):
         for node in self.nodes:
             node.write_config()
         self.cluster.start()
+        wait_for(self.first.policy_version, "the policy, which the backup must include")
         self.cluster.put("bed/7", "free")
         self.back_up(self.cluster)
         for target in self.first.backup["targets"]:
-            heartbeats = pathlib.Path(target["url"].removeprefix("file://")) / "heartbeats"
-            wait_for(lambda: listing(heartbeats), "a heartbeat")
+            wait_announced(pathlib.Path(target["url"].removeprefix("file://")), self.first.stored_cluster_id())
 
     def new_key(self, name):
         """Returns the files with the private and the public half of another key."""
@@ -65,7 +65,7 @@ class Site(BackedUpCluster):
         assert done.returncode == 0, done.stdout + done.stderr
         spare.start()
         self.back_up(spare)
-        wait_for(lambda: any(self.target.glob(f"heartbeats/*-{spare.nodes[0].stored_cluster_id()}-*")), "a heartbeat")
+        wait_announced(self.target, spare.nodes[0].stored_cluster_id())
         return spare
 
     @staticmethod

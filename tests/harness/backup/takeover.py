@@ -5,12 +5,19 @@ import json
 import re
 import subprocess
 
-from harness.cluster import WAIT_TIMEOUT_S
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 JUST_STOPPED = "a file was changed in the last minute"
 SERVED_SINCE = "has served since"
 TAKEN_OVER_SINCE = "has taken over since"
 LATER_BACKUPS = "has later backups"
+
+
+def wait_announced(target, cluster_id):
+    """Waits until the directory target has the cluster's announcement and a heartbeat. A node stores them independently of
+    its backups, and in either order, so neither a backup nor one of the two shows that a takeover will find both."""
+    wait_for(lambda: any(target.glob(f"generations/*-{cluster_id}")) and any(target.glob(f"heartbeats/*-{cluster_id}-*")),
+             f"the announcement and a heartbeat of cluster {cluster_id}")
 
 
 def losses(result):
