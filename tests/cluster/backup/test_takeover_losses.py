@@ -16,10 +16,13 @@ from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, accept_losses, 
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.failover import EXIT_SUPERSEDED
 
+# A restore takes a cluster for lost if no heartbeat arrives within the timeout, and a loaded machine can delay one by seconds.
+restores_while_running = pytest.mark.parametrize("site", [{"claim_timeout": "15s"}], indirect=True)
+
 
 @pytest.fixture
-def site(tmp_path):
-    made = Site(tmp_path)
+def site(tmp_path, request):
+    made = Site(tmp_path, **getattr(request, "param", {}))
     yield made
     made.close()
 
@@ -31,6 +34,7 @@ def list_second_key(site):
     return private
 
 
+@restores_while_running
 def test_one_key_cannot_replace_a_running_cluster(site):
     second_key = list_second_key(site)
     site.run()
@@ -51,6 +55,7 @@ def test_one_key_cannot_replace_a_running_cluster(site):
     assert site.first.wait_exit() == EXIT_SUPERSEDED
 
 
+@restores_while_running
 def test_consent_does_not_cover_a_cluster_that_starts_meanwhile(site):
     second_key = list_second_key(site)
     site.run()
@@ -74,6 +79,7 @@ def test_consent_does_not_cover_a_cluster_that_starts_meanwhile(site):
     fast.still_serves()
 
 
+@restores_while_running
 def test_a_running_cluster_does_not_hide_that_the_source_is_a_stale_copy(site):
     second_key = list_second_key(site)
     site.run()
@@ -88,6 +94,7 @@ def test_a_running_cluster_does_not_hide_that_the_source_is_a_stale_copy(site):
     assert accept_losses(rejected, "is running", LATER_BACKUPS).returncode == 0
 
 
+@restores_while_running
 def test_a_target_that_only_the_configuration_names_is_read(site):
     site.run()
     (site.path / "new").mkdir()

@@ -15,10 +15,10 @@ from harness.cluster import STRONGROOM, Cluster, wait_for
 class Site(BackedUpCluster):
     """A cluster with backups, and spare machines to restore it on."""
 
-    def __init__(self, path, size=1, standbys=0):
+    def __init__(self, path, size=1, standbys=0, claim_timeout="2s"):
         super().__init__(path, size, standbys)
         self.first = self.nodes[0]
-        self.first.backup["claim_timeout"] = "2s"
+        self.first.backup["claim_timeout"] = claim_timeout
         self.policy_options = []
         self.spares = []
 
