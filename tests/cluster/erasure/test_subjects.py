@@ -11,7 +11,7 @@ import pytest
 
 from harness import messages
 from harness.audit import cluster as audited
-from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.backup.recover import backdate
 from harness.cluster import Cluster, wait_for
 from harness.command import Command
 from harness.erasure.cluster import (PATTERN, send, call, erase, history, put, records, rejection, start_with_subjects,
@@ -212,9 +212,9 @@ def test_other_subjects_keep_their_keys_through_crashes(deployment, record_prope
     assert is_intact(deployment.start())
     first.kill()
     first.data_dir.rename(first.dir / "restored")
-    rejected = cluster.strongroom("cluster", "recover", "--config", first.config_path, "--takeover-key", deployment.key,
-                                  "--from-dir", f"{first.dir}/old={first.master_key_path}", check=False)
-    assert accept_losses(rejected, JUST_STOPPED).returncode == 0
+    backdate(first.dir / "old")
+    cluster.strongroom("cluster", "recover", "--config", first.config_path, "--takeover-key", deployment.key,
+                       "--from-dir", f"{first.dir}/old={first.master_key_path}")
     assert is_intact(deployment.start())
     wait_for(lambda: status(first).state.previous_clusters, "the erasure state to list the previous cluster")
     assert erase(cluster, next(iter(kept)).decode(), "--wait", "0")["had_key"]

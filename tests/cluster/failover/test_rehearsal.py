@@ -10,7 +10,7 @@ from harness.audit import cluster as audited
 from harness.backup.disasters import undo_takeover
 from harness.backup.recover import RecoverySource, recover
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
-from harness.backup.takeover import JUST_STOPPED, losses, wait_announced
+from harness.backup.takeover import losses, wait_announced
 from harness.cluster import free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.failover import EXIT_SUPERSEDED, call, new_decision, promote, rejected_promotion, step, wait_leaderless
@@ -103,7 +103,7 @@ def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
 
     standby.kill()
     cluster.nodes = [primary]
-    assert all(mistake in loss for loss in losses(undo_takeover(deployment, [primary])) if JUST_STOPPED not in loss)
+    assert all(mistake in loss for loss in losses(undo_takeover(deployment, [primary])))
     primary.start()
     cluster.wait_ready()
     assert set(records(primary)) == {b"person/1/before", b"person/1/after"}

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Destroys a BackedUpCluster, and follows a runbook to create a new cluster on its node first."""
 
-import os
 import shutil
-import time
 
 from harness.backup import recover as recovering
-from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses, wait_announced
+from harness.backup.takeover import SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses, wait_announced
 from harness.cluster import wait_for
 from harness.runbook import Runbook, blocks
 
@@ -32,8 +30,7 @@ def recover(deployment, first):
     for node in deployment.nodes:
         node.kill()
     old = first.data_dir.rename(first.dir / "old")
-    for path in old.rglob("*"):
-        os.utime(path, (time.time() - 120,) * 2)
+    recovering.backdate(old)
     book = Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
                    MASTER_KEY=first.master_key_path, TAKEOVER_KEY=deployment.key)
     *recovery, adoption = blocks("lost-quorum")
@@ -63,9 +60,11 @@ def undo_takeover(deployment, old_members):
     first = old_members[0]
     sources = [recovering.RecoverySource(node) for node in old_members]
     sources[0].data_dir = first.data_dir.rename(first.dir / "old")
+    for source in sources:
+        recovering.backdate(source.data_dir)
     rejected = recovering.recover(deployment.cluster, first, sources, "--takeover-key", deployment.key)
     assert any(SERVED_SINCE in loss or TAKEN_OVER_SINCE in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr
-    done = accept_losses(rejected, JUST_STOPPED, SERVED_SINCE, TAKEN_OVER_SINCE)
+    done = accept_losses(rejected, SERVED_SINCE, TAKEN_OVER_SINCE)
     assert done.returncode == 0, done.stderr
     shutil.rmtree(sources[0].data_dir)
     return done

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Recovers a cluster from one surviving data directory."""
 
+import os
 import subprocess
+import time
 
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM
 
@@ -16,6 +18,13 @@ def recover(cluster, node, survivors, *options):
              for word in ("--from-dir", f"{survivor.data_dir}={survivor.master_key_path}")]
     return subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, *named, *options],
                           capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+
+
+def backdate(data_dir):
+    """Makes a stopped node's files two minutes old. For one minute, a recovery lists recent changes as a loss, so the list
+    would otherwise depend on how long the test has taken since the stop."""
+    for path in data_dir.rglob("*"):
+        os.utime(path, (time.time() - 120,) * 2)
 
 
 def move(node, name):
