@@ -16,7 +16,7 @@ from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, accept_losses, losses
 from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
-from harness.failover import EXIT_SUPERSEDED, lose, promote, replicate
+from harness.failover import EXIT_SUPERSEDED, lose, promote, replicate, wait_leaderless
 
 GATE_EXPIRED = "serving without having checked every backup target"
 GATE_WAIT_S = 10  # SR_GATE_WAIT_MS
@@ -174,6 +174,7 @@ def test_of_a_restore_and_a_promotion_only_the_later_one_keeps_running(site):
     site.restored(spare=restored)
     with unreachable(site.target):  # so the regions do not see each other
         standby.start()
+        wait_leaderless([standby])
         promote(site.cluster)
         wait_for(lambda: can_write(standby), "the promoted cluster")
     assert restored.nodes[0].wait_exit() == EXIT_SUPERSEDED

@@ -289,7 +289,7 @@ def test_standbys_that_the_first_endpoint_does_not_know_are_surveyed(make):
     # The command keeps waiting for s1, which knows no other member and must be rebuilt.
     with subprocess.Popen([STRONGROOM, "cluster", "promote"], env=cluster.environment([s1, *added], "failover")) as command:
         try:
-            wait_for(lambda: cluster.can_read(added[0]), "the new cluster")
+            wait_for(lambda: all(map(cluster.can_read, added)), "both members of the new cluster")
         finally:
             command.kill()
     assert cluster.get("a", nodes=added) == "not on s1"

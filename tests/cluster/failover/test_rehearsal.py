@@ -92,8 +92,8 @@ def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
     put(primary, b"person/1/after", b"1")
     start_isolated(primary, standby)
     mistake = promote(cluster, "--force")["cluster"]
-    during = audited.now()
     assert primary.wait_exit() == EXIT_SUPERSEDED
+    during = audited.now()  # until it exits, the primary can add entries
     cluster.strongroom("backup", "create", nodes=[standby])
     source = RecoverySource(primary)
     source.data_dir = primary.data_dir.rename(primary.dir / "fenced")
