@@ -135,6 +135,20 @@ static void submit(struct sr_core *core, struct sr_core_batch *batch, struct sr_
     core->batches.in_flight++;
 }
 
+static void add_waiting(struct sr_core *core, struct sr_core_batch *batch,
+                        struct sr_core_list *taken, struct sr_buf *entry)
+{
+    struct sr_core_batches *batches = &core->batches;
+    if (batches->own_first) {
+        add_own(core, batch, entry);
+    }
+    add_forwarded(core, taken, entry);
+    add_own(core, batch, entry);
+    batches->own_first = !batches->own_first;
+    batch->forwarded = (uint32_t)sr_batch_count(entry) - batch->commands;
+    sr_group_commit_submitted(&batches->group_commit);
+}
+
 static void propose_one(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
@@ -148,14 +162,11 @@ static void propose_one(struct sr_core *core)
     uint64_t wall_ms = core->options.store != NULL ? core->env.wall_ms(core->env.arg) : 0;
     sr_batch_begin(&entry, raft_current_term(&core->raft), sr_commit_clock(wall_ms));
     sr_batch_set_run(&entry, core->rollback.run);
-    if (batches->own_first) {
-        add_own(core, batch, &entry);
+    /* A suspended leader still appends the first entry of its term. Commands that have waited for
+     * the election must not get into that, or a superseded quorum would acknowledge them. */
+    if (!core->is_suspended) {
+        add_waiting(core, batch, &taken, &entry);
     }
-    add_forwarded(core, &taken, &entry);
-    add_own(core, batch, &entry);
-    batches->own_first = !batches->own_first;
-    batch->forwarded = (uint32_t)sr_batch_count(&entry) - batch->commands;
-    sr_group_commit_submitted(&batches->group_commit);
     submit(core, batch, &entry);
     for (struct sr_msg *msg = sr_core_list_pop(&taken); msg != NULL;
          msg = sr_core_list_pop(&taken)) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests that a lone client on a follower does not wait for the leader's next tick.
+ * Tests that a lone client on a follower does not wait for the leader's next tick, and that a
+ * suspended leader commits nothing.
  */
 #include "base/log.h"
 #include "sim.h"
@@ -84,12 +85,41 @@ static void test_a_busy_leader_sends_no_extra_message(void **state)
     finish();
 }
 
+static void suspend_all(bool is_suspended)
+{
+    for (size_t i = 0; i < 3; i++) {
+        sr_core_suspend(sim.nodes[i].core, is_suspended);
+    }
+}
+
+static void test_a_suspended_leader_commits_no_write_that_waited_for_its_election(void **state)
+{
+    (void)state;
+    sim_init(&sim, 3, 3);
+    sim_start(&sim);
+    suspend_all(true);
+    size_t writes[3];
+    for (size_t i = 0; i < 3; i++) {
+        writes[i] = sim_propose(&sim, i);
+    }
+    assert_true(sim_run(&sim, 5000, sim_has_leader));
+    sim_run(&sim, 500, NULL);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(sim.commands[writes[i]].applied_at, 0);
+    }
+    suspend_all(false);
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
+    assert_int_equal(sim.commands[writes[0]].state, SIM_ACKED);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_write_on_a_follower_completes_without_a_tick),
         cmocka_unit_test(test_a_read_on_a_follower_does_not_wait_for_a_tick),
         cmocka_unit_test(test_a_busy_leader_sends_no_extra_message),
+        cmocka_unit_test(test_a_suspended_leader_commits_no_write_that_waited_for_its_election),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
