@@ -77,6 +77,7 @@ bool sr_signed_generation_is_valid(const Strongroom__SignedGeneration *restored)
         }
     }
     return restored->base.n_unknown_fields == 0 && sr_generation_is_valid(restored->generation) &&
+           restored->signing_key.len == ED25519_KEY_BYTES &&
            restored->n_signatures <= SR_TAKEOVER_SIGNATURES_MAX;
 }
 

@@ -112,6 +112,7 @@ nav:
           - Manifests: docs/formats/manifest.md
           - Audit log: docs/formats/audit.md
           - Indexes: docs/formats/index-entries.md
+          - Control rows: docs/formats/control-rows.md
   - Contributors:
       - CONTRIBUTING.md
       - SECURITY.md

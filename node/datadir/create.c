@@ -18,6 +18,7 @@
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/state.h"
 
@@ -195,8 +196,17 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
 
 /* ---- Finishing ---- */
 
-static int finish_state(const struct sr_create *create, struct sr_store_point *ret,
-                        struct sr_err *err)
+static int install_control_rows(struct sr_create *create, struct sr_store *store,
+                                struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
+    SR_TRY(sr_control_install_open(store, create->control_rows, &create->origin, &install, err));
+    SR_TRY(sr_control_install_rules(install, store, err));
+    return sr_control_install_finish(install, store, (struct sr_keys_point){0}, &create->merged,
+                                     err);
+}
+
+static int finish_state(struct sr_create *create, struct sr_store_point *ret, struct sr_err *err)
 {
     struct sr_store_options options = {.dir = create->dir.state_path,
                                        .keyring = create->dir.keyring,
@@ -212,6 +222,13 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
         SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, err));
     }
     SR_TRY(sr_audit_record_origin(store, &create->origin, err));
+    SR_TRY_PREFIX(install_control_rows(create, store, err), err, "merge the other sources");
+    /* A leader would generate the secret. But the signed generation must name its signing key, or a
+     * later takeover could not distinguish this cluster's backups from forged ones. */
+    if (create->takeover.backup_secret != NULL) {
+        SR_TRY(sr_backup_create_catalog(store, create->takeover.backup_secret, err));
+        SR_TRY(sr_store_flush_offline(store, err));
+    }
     sr_store_point(store, ret);
     return SR_OK;
 }

@@ -18,9 +18,11 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
 #include "proto/cluster.pb-c.h"
+#include "storage/encryption/archive_key.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/audit/audit_offline.h"
+#include "storage/state/control/install.h"
 
 /* How long the slots of the other configured members stay reserved (decision 0121). */
 #define SR_RESERVED_HOURS 24
@@ -32,7 +34,8 @@
 struct sr_create_takeover {
     /* It has the new cluster's ID. NULL for an import or a rehearsal, which start another store. */
     Strongroom__SignedGeneration *generation;
-    struct sr_bytes parent_key; /* this and the next two are as in Membership */
+    const struct sr_backup_secret *backup_secret; /* whose signing key that names; likewise NULL */
+    struct sr_bytes parent_key;                   /* this and the next two are as in Membership */
     uint64_t *abandoned_clusters;
     size_t abandoned_count;
     /* Called once the directory is complete, and before it is installed. So a takeover that fails
@@ -57,6 +60,10 @@ struct sr_create {
     struct sr_audit_origin origin;     /* a "restore" by this process; the caller may amend it */
     struct sr_create_takeover takeover;
     bool skips_revisions; /* finish skips to sr_first_revision; the caller may set it */
+    /* Finish installs these rows of other sources, a borrowed merged list; the caller may set it.
+     */
+    struct sr_bytes control_rows;
+    struct sr_control_installed merged; /* the result */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
     struct sr_buf membership;    /* packed; it reserves slots for the other configured members */
@@ -70,9 +77,9 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     struct sr_err *err);
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);
-/* Call this once the state is complete. Records its origin in the audit log, adds a matching Raft
- * log, and moves the directory to its destination. @ret_point: where the node will start, without
- * the configuration. */
+/* Call this once the state is complete. Records its origin in the audit log, installs the control
+ * rows, adds a matching Raft log, and moves the directory to its destination. @ret_point: where the
+ * node will start, without the configuration. */
 int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
                      struct sr_err *err);
 /* Releases @create. An unfinished directory is left in dest->work. */

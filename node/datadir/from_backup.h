@@ -24,11 +24,9 @@ struct sr_restore {
     struct sr_fetch *fetch;    /* as sr_fetch_all takes it */
     const struct sr_archive_keyring *keys;
     struct sr_subject_source subjects;
-    struct sr_bytes newest_users;      /* as in struct sr_staged_options */
-    struct sr_bytes newest_policy;     /* likewise */
+    struct sr_bytes control_rows;      /* as in struct sr_staged_options */
     const struct sr_destination *dest; /* of data_dir */
     bool drops_policy;                 /* as in struct sr_staged_options */
-    bool keeps_old_policy;             /* likewise */
     uint64_t rehearsal_ms;             /* when the rehearsal started; 0: this is none */
     struct sr_create_takeover takeover;
     /* For sr_fetch_all.progress and sr_stage.progress. */

@@ -55,11 +55,13 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
         &create, config, dest,
         (struct sr_create_source){source->cluster_id, &previous, recovery->takeover}, err));
     create.skips_revisions = true;
+    create.control_rows = recovery->control_rows;
     SR_TRY(make_state(&create, source, err));
     SR_TRY(sr_create_finish(&create, &point, err));
     *ret = (struct sr_recovered){.cluster_id = create.cluster_id,
                                  .member_id = create.member_id,
                                  .index = point.index,
-                                 .revision = point.revision};
+                                 .revision = point.revision,
+                                 .merged = create.merged};
     return SR_OK;
 }

@@ -25,6 +25,7 @@ void sr_recover_detect_live_members(const struct sr_config *config,
 /* What kind of cluster a recovery creates. */
 struct sr_recovery {
     struct sr_create_takeover takeover;
+    struct sr_bytes control_rows; /* as in struct sr_create */
     uint64_t rehearsal_ms; /* when the rehearsal started; 0: this is none, unless the source is */
 };
 
@@ -33,6 +34,7 @@ struct sr_recovered {
     uint64_t member_id;
     uint64_t index;
     int64_t revision;
+    struct sr_control_installed merged;
 };
 
 /* Creates the data directory of @config, which must be missing or empty, at @dest from @source,

@@ -73,6 +73,7 @@ struct sr_archive_info {
     uint64_t chunks;
     uint64_t versions;
     uint64_t requests;
+    uint64_t control_rows;
     uint64_t plain_bytes;    /* of the chunks */
     uint64_t bytes;          /* of the archive */
     uint64_t newest_time_ms; /* the latest commit time; 0: it has no revision */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "storage/mvcc/control/rows.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental_format.h"
 #include "storage/snapshot/leases.h"
@@ -185,6 +186,20 @@ static int check_leases(struct sr_archive_check *check, struct sr_reader *reader
     return SR_OK;
 }
 
+/* They precede the records, so that a takeover can read them without the rest of the archive. */
+static int check_control_rows(struct sr_archive_check *check, struct sr_reader *reader,
+                              struct sr_err *err)
+{
+    struct sr_control_row row;
+    if (sr_reader_left(reader) == 0 || check->position.versions + check->position.requests > 0) {
+        return sr_err_set(err, SR_CORRUPT, "unexpected chunk of control rows");
+    }
+    while (sr_control_row_read(reader, &row)) {
+        check->info.control_rows++;
+    }
+    return reader->failed ? sr_err_set(err, SR_CORRUPT, "truncated control row") : SR_OK;
+}
+
 static int check_audit(struct sr_archive_check *check, struct sr_reader *reader, struct sr_err *err)
 {
     struct sr_audit_block block;
@@ -250,6 +265,9 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     }
     if (kind == SR_SNAPSHOT_LEASES) {
         return check_leases(check, &reader, err);
+    }
+    if (kind == SR_SNAPSHOT_CONTROL) {
+        return check_control_rows(check, &reader, err);
     }
     if (kind == SR_SNAPSHOT_REQUESTS) {
         return check_requests(check, &reader, err);

@@ -291,6 +291,7 @@ static void add_info(struct sr_manifest_builder *builder)
     manifest->newest_change_ms = info->newest_time_ms;
     manifest->compact_revision = info->compact_revision;
     manifest->versions = info->versions;
+    manifest->control_rows = info->control_rows;
     if (info->audit.head.number > 0) {
         manifest->audit_since = info->audit.base.number;
         manifest->audit_until = info->audit.head.number;

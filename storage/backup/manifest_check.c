@@ -45,7 +45,7 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
     const Strongroom__Manifest *body = manifest->body;
     SR_TRY(sr_manifest_check_header(manifest, &info->header, err));
     if (memcmp(info->keyed_content, body->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
-        info->versions != body->versions) {
+        info->versions != body->versions || info->control_rows != body->control_rows) {
         return swapped(manifest, err, "content mismatch");
     }
     if (info->audit.head.number != body->audit_until ||

@@ -70,6 +70,7 @@ enum {
     SR_DOMAIN_SUBJECT_FILE = 16,   /* the subjects' keys on a node */
     SR_DOMAIN_SUBJECT_OBJECT = 17, /* the same at a target */
     SR_DOMAIN_SUBJECT_RESULT = 18, /* deduplicated responses with subjects' values */
+    SR_DOMAIN_CONTROL = 19,        /* control rows */
 };
 
 /* Fills @out with random bytes from the kernel. Aborts on failure. */

@@ -150,8 +150,8 @@ static struct sr_subject_info info_of(const struct sr_subjects *table, uint32_t 
         return (struct sr_subject_info){.row = SR_NO_ROW};
     }
     const struct sr_subject_row *row = sr_subjects_row(table, number);
-    return (struct sr_subject_info){number, row->erased, row->created, row->unused,
-                                    row->hidden != NULL};
+    return (struct sr_subject_info){number,      row->erased,         row->created,
+                                    row->unused, row->hidden != NULL, row->subject.epoch != 0};
 }
 
 struct sr_subject_info sr_subjects_info(struct sr_subjects *table,

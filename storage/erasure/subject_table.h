@@ -61,6 +61,7 @@ struct sr_subject_info {
     int64_t created; /* the subject had no version before this revision */
     int64_t unused;  /* no state after this revision has a version of it, even in its history */
     bool is_hidden;
+    bool has_key;
 };
 
 struct sr_subjects *sr_subjects_new(void);

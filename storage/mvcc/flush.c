@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/huge.h"
 #include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lease/lease_table.h"
@@ -89,6 +90,7 @@ static int fill(struct flush *flush, struct sr_err *err)
         SR_TRY(sr_requests_write(store, flush->txn, flush->memtable->dedup, &flush->state.requests,
                                  flush->may_remove, err));
         SR_TRY(sr_leases_write(store, flush->txn, flush->memtable, err));
+        SR_TRY(sr_control_write(store, flush->txn, flush->memtable, err));
         SR_TRY(sr_shares_write(store, flush->txn, err));
         SR_TRY(sr_subject_files_write(store, flush->txn, flush->state.subjects,
                                       &flush->subject_files, err));
@@ -174,6 +176,7 @@ static void finish_flush(struct flush *flush)
     memtable->dedup = NULL;
     sr_lease_changes_free(memtable->leases);
     memtable->leases = NULL;
+    sr_buf_wipe(&memtable->control_rows);
     sr_system_records_unref(store->durable_records);
     memcpy(store->durable_records, memtable->system_records, sizeof(memtable->system_records));
     memset(memtable->system_records, 0, sizeof(memtable->system_records));

@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/store_internal.h"
 
 _Static_assert(SR_STATE_BYTES == 8 + 8 + 8 + 32 + 8 + 8 + 4 + 8 + 8 + 8 + 2 +
@@ -130,6 +131,7 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
                              ret_digests != NULL ? ret_digests : &unused, err));
     SR_TRY(unpack_state(packed, ret_state, ret_compaction, ret_indexed, err));
     SR_TRY(read_leases_granted(decryptor, txn, &ret_state->leases_granted, err));
+    SR_TRY(sr_control_head_load(decryptor, txn, &ret_state->control, err));
     SR_TRY(sr_audit_span_load(decryptor, txn, &ret_state->audit, err));
     SR_AUTO(sr_subject_files_close) struct sr_subject_files files = {0};
     SR_TRY(sr_subject_files_find(decryptor, txn, &files, err));

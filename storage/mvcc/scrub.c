@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
@@ -149,6 +150,15 @@ static int visit_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
     return sr_entries_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
 }
 
+static int visit_control_row(void *arg, struct sr_bytes key, struct sr_bytes value,
+                             struct sr_err *err)
+{
+    struct batch *batch = arg;
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
+    SR_TRY(visit_any(batch, key, value, err));
+    return sr_control_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
+}
+
 static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
@@ -199,6 +209,7 @@ static const struct table {
     {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+    {"control", {.compare = sr_page_compare_bytes, .entry = visit_control_row}},
     {"audit_index", {.compare = sr_page_compare_bytes, .entry = visit_index_row}},
     {"audit", {.compare = sr_page_compare_bytes, .entry = visit_block}},
 };

@@ -25,8 +25,9 @@ static uint64_t table_bytes(const MDB_stat *stat)
 static void refresh_sizes(struct sr_store *store)
 {
     struct sr_lmdb *lmdb = &store->lmdb;
-    const MDB_dbi tables[] = {lmdb->meta,    lmdb->epoch,   lmdb->idx,   lmdb->log,
-                              lmdb->request, lmdb->entries, lmdb->lease, lmdb->attached};
+    const MDB_dbi tables[] = {lmdb->meta,    lmdb->epoch,   lmdb->idx,
+                              lmdb->log,     lmdb->request, lmdb->entries,
+                              lmdb->control, lmdb->lease,   lmdb->attached};
     size_t count = sizeof(tables) / sizeof(tables[0]) - (atomic_load(&lmdb->has_leases) ? 0 : 2);
     uint64_t in_use = 0;
     MDB_txn *txn;

@@ -70,7 +70,7 @@ static bool at_limit(const struct sr_store *store)
 
     return entries_of(active) >= store->options.memtable_entries_max ||
            bytes_of(active) + active->dedup_bytes + active->leases_bytes + active->audit_bytes +
-                   active->entry_bytes >=
+                   active->entry_bytes + active->control_rows.size >=
                store->options.memtable_bytes_max;
 }
 

@@ -38,6 +38,7 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
     uint32_t flags = header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
+    flags |= header->state.control.changes > 0 ? SR_SNAPSHOT_FLAG_CONTROL : 0;
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         flags |= header->system_records[id].packed.size > 0
                      ? sr_system_record_types[id].snapshot_flag
@@ -48,7 +49,8 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
 
 static uint32_t known_flags(void)
 {
-    uint32_t flags = SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT | SR_SNAPSHOT_FLAG_SUBJECTS;
+    uint32_t flags = SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT | SR_SNAPSHOT_FLAG_SUBJECTS |
+                     SR_SNAPSHOT_FLAG_CONTROL;
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         sr_check((flags & sr_system_record_types[id].snapshot_flag) == 0);
         flags |= sr_system_record_types[id].snapshot_flag;
@@ -123,6 +125,10 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
         sr_buf_append_u32(out, state->subjects.rows);
         sr_buf_append_u64(out, state->subjects.version);
     }
+    if (state->control.changes > 0) {
+        sr_buf_append_u64(out, state->control.changes);
+        sr_buf_append_u64(out, (uint64_t)state->control.revision);
+    }
 }
 
 /* Magic, format and flags. */
@@ -160,6 +166,31 @@ static bool is_valid(const struct sr_snapshot_header *header)
            header->lease_count <= state->leases_granted && header->lease_count <= SR_LEASES_MAX;
 }
 
+static void read_optional_sections(struct sr_reader *reader, uint32_t features,
+                                   struct sr_snapshot_header *header)
+{
+    struct sr_state *state = &header->state;
+    if ((features & SR_SNAPSHOT_FLAG_LEASES) != 0) {
+        state->leases_granted = sr_read_u64(reader);
+        header->lease_count = sr_read_u64(reader);
+        reader->failed |= state->leases_granted == 0;
+    }
+    if ((features & SR_SNAPSHOT_FLAG_AUDIT) != 0) {
+        sr_audit_span_read(reader, &state->audit);
+    }
+    if ((features & SR_SNAPSHOT_FLAG_SUBJECTS) != 0) {
+        state->subjects.epoch = sr_read_u32(reader);
+        state->subjects.rows = sr_read_u32(reader);
+        state->subjects.version = sr_read_u64(reader);
+        reader->failed |= state->subjects.epoch == 0;
+    }
+    if ((features & SR_SNAPSHOT_FLAG_CONTROL) != 0) {
+        state->control.changes = sr_read_u64(reader);
+        state->control.revision = (int64_t)sr_read_u64(reader);
+        reader->failed |= state->control.changes == 0;
+    }
+}
+
 int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *ret,
                               struct sr_err *err)
 {
@@ -190,20 +221,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     int status = sr_request_clock_unpack(clock, &state->requests, err);
     sr_read_copy(&reader, timeline, sizeof(timeline));
     reader.failed |= !sr_timeline_unpack(timeline, state->revision, &state->timeline);
-    if ((features & SR_SNAPSHOT_FLAG_LEASES) != 0) {
-        state->leases_granted = sr_read_u64(&reader);
-        header.lease_count = sr_read_u64(&reader);
-        reader.failed |= state->leases_granted == 0;
-    }
-    if ((features & SR_SNAPSHOT_FLAG_AUDIT) != 0) {
-        sr_audit_span_read(&reader, &state->audit);
-    }
-    if ((features & SR_SNAPSHOT_FLAG_SUBJECTS) != 0) {
-        state->subjects.epoch = sr_read_u32(&reader);
-        state->subjects.rows = sr_read_u32(&reader);
-        state->subjects.version = sr_read_u64(&reader);
-        reader.failed |= state->subjects.epoch == 0;
-    }
+    read_optional_sections(&reader, features, &header);
     if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_valid(&header)) {
         return sr_err_set(err, SR_CORRUPT, "invalid snapshot header");
     }

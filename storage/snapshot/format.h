@@ -15,8 +15,10 @@
  *                 with incompatible flag 4: leases ever granted u64, current leases u64;
  *                 with incompatible flag 64: base and head of the audit log, each number u64 and
  *                 hash 32;
- *                 with incompatible flag 256: epoch u32, rows u32, version u64 of the subjects
+ *                 with incompatible flag 256: epoch u32, rows u32, version u64 of the subjects;
+ *                 with incompatible flag 2048: changes u64 and revision u64 of the control rows
  *    'L' leases   see leases.h
+ *    'K' control  control rows, sorted by ID (storage/mvcc/control/rows.h)
  *    'S' subjects one part of their table (storage/erasure/subject_pages.h); never in a backup
  *    'R' requests number u64, size u32 and record (storage/mvcc/dedup/request_record.h)
  *    'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
@@ -46,10 +48,12 @@
 #define SR_SNAPSHOT_FLAG_LEASES   4u
 #define SR_SNAPSHOT_FLAG_AUDIT    64u
 #define SR_SNAPSHOT_FLAG_SUBJECTS 256u
+#define SR_SNAPSHOT_FLAG_CONTROL  2048u
 
 enum sr_snapshot_kind {
     SR_SNAPSHOT_HEADER = 'H',
     SR_SNAPSHOT_LEASES = 'L',
+    SR_SNAPSHOT_CONTROL = 'K',
     SR_SNAPSHOT_SUBJECTS = 'S',
     SR_SNAPSHOT_REQUESTS = 'R',
     SR_SNAPSHOT_AUDIT = 'A',

@@ -14,6 +14,7 @@
  *                with incompatible flag 1024: size u32 and the dictionary state
  *   'L' leases   those granted at since or later that still exist (leases.h); only with
  *                incompatible flag 2
+ *   'K' control  the control rows that were changed at since or later
  *   'A' audit    the blocks of those entries
  *   'V' versions all of them, of every revision after since and up to until
  *   'R' requests those that completed at a revision from since to until

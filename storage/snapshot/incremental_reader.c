@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "proto/policy.pb-c.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
@@ -20,6 +21,7 @@
 enum step {
     STEP_HEADER,
     STEP_LEASES,
+    STEP_CONTROL,
     STEP_AUDIT,
     STEP_VERSIONS,
     STEP_REQUESTS,
@@ -40,9 +42,11 @@ struct sr_incremental_reader {
     struct sr_buf policy_record;
     uint64_t audit_after; /* the last entry that was read */
     enum step step;
-    struct sr_buf leases; /* array of struct sr_lease, read at open */
-    size_t lease;         /* the next one */
-    bool exhausted;       /* no more versions */
+    struct sr_buf leases;       /* array of struct sr_lease, read at open */
+    size_t lease;               /* the next one */
+    struct sr_buf control_rows; /* read at open */
+    size_t control_offset;      /* of the next one */
+    bool exhausted;             /* no more versions */
     struct sr_snapshot_position position;
     struct sr_buf chunk;
 };
@@ -109,7 +113,10 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     if (info->at_point) {
         memcpy(info->state_hash, state.hash, sizeof(info->state_hash));
     }
-    return SR_OK;
+    /* Most backups follow no change of a row, and then need no scan of the table. */
+    return state.control.revision >= info->since
+               ? sr_control_read(view, info->since, &reader->control_rows, err)
+               : SR_OK;
 }
 
 static int pin_and_load(struct sr_incremental_reader *reader, struct sr_incremental_bounds bounds,
@@ -159,6 +166,7 @@ void sr_incremental_reader_close(struct sr_incremental_reader *reader)
     }
     sr_buf_wipe(&reader->chunk);
     sr_buf_close(&reader->leases);
+    sr_buf_wipe(&reader->control_rows);
     sr_buf_wipe(&reader->audit_record);
     sr_buf_wipe(&reader->users_record);
     sr_buf_wipe(&reader->policy_record);
@@ -296,6 +304,16 @@ static void fill_header(struct sr_incremental_reader *reader)
     sr_incremental_header_pack(&header, &reader->chunk);
 }
 
+static void fill_control_rows(struct sr_incremental_reader *reader)
+{
+    struct sr_bytes left = {reader->control_rows.data + reader->control_offset,
+                            reader->control_rows.size - reader->control_offset};
+    size_t size = sr_control_fill(left, SR_SNAPSHOT_CHUNK_FILL);
+    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_CONTROL);
+    sr_buf_append(&reader->chunk, left.data, size);
+    reader->control_offset += size;
+}
+
 static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                      struct sr_err *err)
 {
@@ -310,6 +328,9 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&reader->leases, reader->lease, &reader->chunk);
         reader->lease += SR_SNAPSHOT_LEASES_PER_CHUNK;
+        return SR_OK;
+    case STEP_CONTROL:
+        fill_control_rows(reader);
         return SR_OK;
     case STEP_AUDIT:
     case STEP_VERSIONS:
@@ -332,7 +353,7 @@ static void advance_step(struct sr_incremental_reader *reader,
     case STEP_HEADER:
     case STEP_LEASES:
         reader->step = reader->lease * sizeof(struct sr_lease) < reader->leases.size ? STEP_LEASES
-                                                                                     : STEP_AUDIT;
+                                                                                     : STEP_CONTROL;
         break;
     case STEP_VERSIONS:
         reader->step = reader->exhausted ? STEP_REQUESTS : STEP_VERSIONS;
@@ -342,6 +363,9 @@ static void advance_step(struct sr_incremental_reader *reader,
         break;
     default:
         break;
+    }
+    if (reader->step == STEP_CONTROL && reader->control_offset == reader->control_rows.size) {
+        reader->step = STEP_AUDIT;
     }
     if (reader->step == STEP_AUDIT && reader->audit_after == reader->info.audit.head.number) {
         reader->step = reader->info.until > reader->info.since ? STEP_VERSIONS : STEP_REQUESTS;

@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "proto/shared.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/store_internal.h"
@@ -38,7 +39,9 @@ struct sr_snapshot_reader {
     struct sr_state state;
     uint64_t request_first;
     uint64_t request_count;
-    struct sr_buf leases; /* all at the point, since later flushes delete revoked ones */
+    struct sr_buf leases;       /* all at the point, since later flushes delete revoked ones */
+    struct sr_buf control_rows; /* likewise, since later flushes replace them */
+    struct sr_buf control_ends; /* for each chunk of those: the offset u64 of its end */
     struct sr_snapshot_position position;
     struct sr_snapshot_info info;
     struct sr_buf chunk;
@@ -72,6 +75,19 @@ static void close_system_records(struct system_records *system_records)
     }
 }
 
+static int read_control_rows(struct sr_snapshot_reader *reader, struct sr_view *view,
+                             struct sr_err *err)
+{
+    const struct sr_buf *rows = &reader->control_rows;
+    SR_TRY(sr_control_read(view, 0, &reader->control_rows, err));
+    for (size_t end = 0; end < rows->size;) {
+        end += sr_control_fill((struct sr_bytes){rows->data + end, rows->size - end},
+                               SR_SNAPSHOT_CHUNK_FILL);
+        sr_buf_append_u64(&reader->control_ends, end);
+    }
+    return SR_OK;
+}
+
 static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
 {
     SR_AUTO(close_system_records) struct system_records system_records = {0};
@@ -79,6 +95,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
     SR_TRY(sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
                                          &reader->request_first, &reader->request_count, err));
     SR_TRY(sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err));
+    SR_TRY(read_control_rows(reader, view, err));
     struct sr_snapshot_header header = {.cluster_id = reader->cluster_id,
                                         .state = reader->state,
                                         .request_first = reader->request_first,
@@ -175,6 +192,8 @@ void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
     sr_buf_wipe(&reader->chunk);
     sr_buf_wipe(&reader->header);
     sr_buf_close(&reader->leases);
+    sr_buf_wipe(&reader->control_rows);
+    sr_buf_close(&reader->control_ends);
     sr_shared_unref(reader->policy);
     sr_free(reader);
 }
@@ -338,6 +357,16 @@ static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
     return fill_versions(reader, view, after, err);
 }
 
+/* @number counts from the first chunk of control rows. */
+static void fill_control_rows(struct sr_snapshot_reader *reader, uint64_t number)
+{
+    const uint8_t *ends = reader->control_ends.data;
+    size_t start = number == 0 ? 0 : sr_get_u64(ends + 8 * (number - 1));
+    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_CONTROL);
+    sr_buf_append(&reader->chunk, reader->control_rows.data + start,
+                  sr_get_u64(ends + 8 * number) - start);
+}
+
 static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
@@ -356,8 +385,13 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
                                 &reader->chunk);
         return check_pin(reader, err);
     }
+    uint64_t control_chunks = reader->control_ends.size / 8;
+    if (after->chunk <= lease_chunks + control_chunks) {
+        fill_control_rows(reader, after->chunk - 1 - lease_chunks);
+        return check_pin(reader, err);
+    }
     struct sr_subjects_point point = reader->state.subjects;
-    uint64_t part = after->chunk - 1 - lease_chunks; /* the subjects follow the leases */
+    uint64_t part = after->chunk - 1 - lease_chunks - control_chunks;
     if (point.epoch > 0 && part <= sr_subjects_pages(point)) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
         return sr_subjects_pack(reader->store->subjects, point, (uint32_t)part, &reader->chunk,

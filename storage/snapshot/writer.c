@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "proto/shared.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
@@ -367,6 +368,8 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
         return put_header(writer, chunk->data, err);
     case SR_SNAPSHOT_LEASES:
         return put_leases(writer, &reader, err);
+    case SR_SNAPSHOT_CONTROL:
+        return sr_control_put_list(writer->store, &reader, err);
     case SR_SNAPSHOT_SUBJECTS:
         return put_subjects(writer, &reader, err);
     case SR_SNAPSHOT_REQUESTS:

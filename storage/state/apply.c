@@ -111,7 +111,11 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
     struct sr_usage usage = sr_usage_begin(store, command);
     sr_audit_before(store);
     context->cost = sr_cost_begin(store, context->entry_cost);
+    context->author =
+        command->actor[0] != 0 || command->user == NULL ? command->actor : command->user->user;
+    context->change_ms = command->wall_ms;
     int status = execute_and_audit(store, command, context, wanted, &outcome, err);
+    context->author = NULL;
     sr_usage_end(store, command, &usage, wanted);
     if (status == SR_OK && wanted) {
         keep_outcome(context, &outcome);

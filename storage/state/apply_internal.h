@@ -27,6 +27,9 @@ struct sr_apply_context {
     size_t body_bytes;   /* of all of them */
     struct sr_cost cost; /* of the current command */
     size_t entry_cost;   /* of the entry's earlier commands */
+    /* For the control rows that the current command changes. */
+    const char *author; /* borrowed from it; NULL: none */
+    uint64_t change_ms;
 };
 
 /* Returns store->apply_context, which the first call allocates. */

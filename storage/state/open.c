@@ -131,6 +131,7 @@ static void drop_memtable(struct sr_memtable *memtable)
     sr_requests_release(memtable->dedup);
     memtable->dedup = NULL;
     sr_lease_changes_free(memtable->leases);
+    sr_buf_wipe(&memtable->control_rows);
     sr_system_records_unref(memtable->system_records);
     sr_memtable_unref(memtable);
 }

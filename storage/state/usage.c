@@ -46,7 +46,8 @@ static void measure(const struct sr_store *store, const Strongroom__Command *com
                          (builder->count > 0 ? builder->bytes.size : 0);
     bool is_lease = command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE;
     ret[SR_RESOURCE_DATABASE] =
-        (int64_t)(active->version_bytes + active->dedup_bytes + active->leases_bytes + audit_bytes);
+        (int64_t)(active->version_bytes + active->dedup_bytes + active->leases_bytes +
+                  active->control_rows.size + audit_bytes);
     ret[SR_RESOURCE_AUDIT] = (int64_t)audit_bytes;
     ret[SR_RESOURCE_SUBJECTS] = store->apply.subjects.rows;
     ret[SR_RESOURCE_REQUEST_IDS] = (int64_t)sr_requests_count(store);

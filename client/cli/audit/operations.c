@@ -10,7 +10,8 @@
 
 /* Operations that are not named after a command. */
 static const char events[] =
-    "range,range_stream,watch,repeated,history.list,import,restore,restore.delete,blob.read,"
+    "range,range_stream,watch,repeated,history.list,import,restore,restore.delete,restore.merge,"
+    "blob.read,"
     "index.create,index.drop,index.find,"
     "audit.left_out,audit.read,backup.create,cluster.drain,lease.lease_time_to_live,"
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"

@@ -163,7 +163,13 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     }
     sr_policy_cache_refresh(&recover->old_policy, best->store);
     bool has_policy = recover->old_policy.version > 0;
+    /* A cluster without backups has no secret. */
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    (void)sr_store_backup_secret(best->store, &secret, &(struct sr_err){0});
+    struct sr_archive_keyring keyring = {.secret = secret};
     struct takeover_parent parent = {
+        .index = sr_store_applied_index(best->store),
+        .keyring = secret != NULL ? &keyring : NULL,
         .generation = sr_generation_of(membership, membership->lineage, best->cluster_id),
         .revision = sr_store_revision(best->store),
         .signing_key = sr_bytes_from(catalog->public_key),
@@ -173,7 +179,8 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     if (sr_generation_is_higher(&recover->newest, &parent.generation)) {
         parent.superseded_by = recover->newest;
         losses_add(&takeover->losses, NULL,
-                   "the disks show that %s has taken over since: its changes are not included",
+                   "the disks show that %s has taken over since: its writes, and any changes that "
+                   "it has not backed up, are not included",
                    sr_generation_text(&recover->newest, text));
     }
     sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
@@ -195,19 +202,23 @@ static int make_cluster(struct recover *recover)
     SR_TRY(sr_recovery_source_replay(best, &recover->err));
     SR_TRY(plan_takeover(recover, best));
     struct sr_recovery recovery = {.takeover = takeover_for_create(&recover->takeover),
+                                   .control_rows = sr_buf_bytes(&recover->takeover.control_rows),
                                    .rehearsal_ms = recover->rehearsal_ms};
     struct sr_recovered created;
     progress_show("creating the new cluster");
     SR_TRY(sr_recover_create(recover->config, best, &recover->destination, &recovery, &created,
                              &recover->err));
-    output_result(
-        json_pack("{ss so so sI}", "type", "created", "member", sr_json_id(created.member_id),
-                  "cluster", sr_json_id(created.cluster_id), "revision",
-                  (json_int_t)created.revision),
-        "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64 ", entry %" PRIu64
-        ", revision %" PRId64 "\nstart strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
-        recover->config->data_dir, created.member_id, created.cluster_id, created.index,
-        created.revision, recover->config_path);
+    output_result(json_pack("{ss so so sI}", "type", "created", "member",
+                            sr_json_id(created.member_id), "cluster",
+                            sr_json_id(created.cluster_id), "revision",
+                            (json_int_t)created.revision),
+                  "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64
+                  ", entry %" PRIu64 ", revision %" PRId64 "\n",
+                  recover->config->data_dir, created.member_id, created.cluster_id, created.index,
+                  created.revision);
+    takeover_print_merged(&created.merged);
+    output_result(NULL, "start strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
+                  recover->config_path);
     return SR_OK;
 }
 

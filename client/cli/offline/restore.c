@@ -31,7 +31,7 @@
 #include "node/datadir/from_backup.h"
 #include "proto/message.h"
 #include "proto/shared.h"
-#include "storage/backup/restore/newest_users.h"
+#include "storage/backup/restore/archive_start.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 
 /* How many corrupt archives --salvage skips. More indicate a different problem. */
@@ -48,9 +48,7 @@ struct restore {
     bool drops_policy;     /* likewise */
     const char *fetch_dir; /* --work */
     bool dry_run;
-    bool keeps_old_users;
-    struct sr_newest_users newest_users; /* of the plan */
-    struct sr_policy old_policy;         /* of the newest backup; the takeover borrows from it */
+    struct sr_policy old_policy; /* of the newest backup; the takeover borrows from it */
     struct takeover takeover;
     struct sr_config *config;
     struct sr_plan *plan;
@@ -117,45 +115,6 @@ static int check_subject_keys(struct restore *restore)
     return status;
 }
 
-static int fetch_newest_users(struct restore *restore)
-{
-    struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
-    sr_newest_users_close(&restore->newest_users);
-    if (restore->source.key == NULL) {
-        return SR_OK;
-    }
-    if (restore->source.subjects_key != NULL &&
-        !sr_plan_can_decrypt(restore->plan->newest, &restore->source.key->public_half)) {
-        keys.recovery_private = restore->source.subjects_key;
-    }
-    int status = sr_newest_users_fetch(restore->plan, restore->source.targets[0], &keys,
-                                       &restore->newest_users, &restore->err);
-    if (status == SR_KEY) {
-        restore_print_error("use --keys-recovery-key FILE to specify a newer recovery key");
-    }
-    uint64_t current_id = restore->source.subjects.current_id;
-    struct sr_err cause = {0};
-    if (status == SR_OK && current_id != 0 && current_id != restore->plan->cluster_id &&
-        sr_newest_users_add_holds(restore->plan, &restore->source.subjects, targets_of(restore),
-                                  keys, &restore->newest_users, &cause) != SR_OK) {
-        output_warning("place the legal holds of cluster %016" PRIx64
-                       " again, and repeat its revocations: %s",
-                       current_id, cause.text);
-    }
-    if (restore->keeps_old_users) {
-        sr_buf_wipe(&restore->newest_users.users);
-        if (status != SR_OK) {
-            output_warning("place later legal holds again: %s", restore->err.text);
-        }
-        return SR_OK;
-    }
-    if (status != SR_OK) {
-        restore_print_error("--old-users does not need the newest backup, but also restores users "
-                            "and permissions that were removed later");
-    }
-    return status;
-}
-
 static int make_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
@@ -176,8 +135,7 @@ static int make_plan(struct restore *restore)
     if (restore->source.key != NULL) {
         SR_TRY(sr_plan_check_key(plan, &restore->source.key->public_half, err));
     }
-    SR_TRY(check_subject_keys(restore));
-    return fetch_newest_users(restore);
+    return check_subject_keys(restore);
 }
 
 /* ---- Restoring ---- */
@@ -233,37 +191,6 @@ static void clear_fetched(const struct restore *restore, const struct sr_fetch *
     (void)rmdir(fetch->dir);
 }
 
-/* Returns the start of the last backup that is restored in full. Later changes of users can be
- * missing, even if they precede the restored point. */
-static uint64_t users_time(const struct sr_plan *plan)
-{
-    size_t last = plan->step_count - 1;
-    last -= last > 0 && sr_plan_stops_within(plan);
-    while (last > 0 && plan->until_ms != 0 &&
-           plan->steps[last]->body->started_ms > plan->until_ms) {
-        last--;
-    }
-    return plan->steps[last]->body->started_ms;
-}
-
-static void print_users(const struct restore *restore, const struct sr_users_narrowed *narrowed)
-{
-    if (restore->keeps_old_users) {
-        char time[SR_RFC3339_CHARS];
-        output_result(NULL,
-                      "  users        before clients connect, repeat any deletions, revocations, "
-                      "and `auth enable` since %s\n",
-                      sr_rfc3339_text(users_time(restore->plan), time));
-    } else if (narrowed->users + narrowed->grants + narrowed->passwords > 0) {
-        output_result(json_pack("{ss sI sI sI}", "type", "revoked", "users",
-                                (json_int_t)narrowed->users, "grants", (json_int_t)narrowed->grants,
-                                "passwords", (json_int_t)narrowed->passwords),
-                      "  revoked      %" PRIu64 " users, %" PRIu64 " grants, and %" PRIu64
-                      " passwords that were removed or changed later\n",
-                      narrowed->users, narrowed->grants, narrowed->passwords);
-    }
-}
-
 static void print_created(const struct restore *restore, const struct sr_restored *created)
 {
     const struct sr_staged_result *staged = &created->result.staged;
@@ -303,13 +230,7 @@ static void print_created(const struct restore *restore, const struct sr_restore
         output_warning("if keys were lost, hidden subjects may be readable again, and so may "
                        "erased values that are older than their pattern: repeat those erasures");
     }
-    uint64_t current_id = restore->source.subjects.current_id;
-    if (current_id != 0 && current_id != restore->plan->cluster_id) {
-        output_warning("repeat any erasures and cancellations of cluster %016" PRIx64
-                       " that the new cluster lacks",
-                       current_id);
-    }
-    print_users(restore, &staged->narrowed);
+    takeover_print_merged(&staged->merged);
     output_result(NULL,
                   "  continues    at revision %" PRId64 ", with the history that the backup has\n",
                   staged->final_revision);
@@ -352,23 +273,20 @@ static int execute_plan(struct restore *restore)
     struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->destination.work};
-    struct sr_restore request = {
-        .config = restore->config,
-        .plan = restore->plan,
-        .rehearsal_ms = restore->rehearsal_ms,
-        .drops_policy = restore->drops_policy,
-        .keeps_old_policy = restore->keeps_old_users,
-        .targets = targets_of(restore),
-        .fetch = &fetch,
-        .keys = &keys,
-        .subjects = restore->source.subjects,
-        .newest_users = {restore->newest_users.users.data, restore->newest_users.users.size},
-        .newest_policy = {restore->newest_users.policy.data, restore->newest_users.policy.size},
-        .takeover = takeover_for_create(&restore->takeover),
-        .dest = &restore->destination,
-        .fetched = restore_progress_fetch,
-        .staged = restore_progress_stage,
-        .arg = &progress};
+    struct sr_restore request = {.config = restore->config,
+                                 .plan = restore->plan,
+                                 .rehearsal_ms = restore->rehearsal_ms,
+                                 .drops_policy = restore->drops_policy,
+                                 .targets = targets_of(restore),
+                                 .fetch = &fetch,
+                                 .keys = &keys,
+                                 .subjects = restore->source.subjects,
+                                 .control_rows = sr_buf_bytes(&restore->takeover.control_rows),
+                                 .takeover = takeover_for_create(&restore->takeover),
+                                 .dest = &restore->destination,
+                                 .fetched = restore_progress_fetch,
+                                 .staged = restore_progress_stage,
+                                 .arg = &progress};
     struct sr_restored created;
     restore_progress_begin(&progress, "restore", restore->plan);
     int status = sr_restore_fetch(&request, err);
@@ -387,40 +305,88 @@ static int execute_plan(struct restore *restore)
     return SR_OK;
 }
 
-/* Sets restore->old_policy. False: the newest backup is unreadable, which --salvage and --old-users
- * allow, or it has no policy. */
+/* ---- The takeover ---- */
+
+/* Lists the keys that may decrypt the source's later backups, and returns their number. */
+static size_t list_keyrings(const struct restore *restore,
+                            struct sr_archive_keyring ret[SR_TAKEOVER_SIGNATURES_MAX + 1])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < restore->takeover.key_count; i++) {
+        ret[count++] = (struct sr_archive_keyring){.recovery_private = restore->takeover.keys[i]};
+    }
+    if (restore->source.subjects_key != NULL) {
+        ret[count++] =
+            (struct sr_archive_keyring){.recovery_private = restore->source.subjects_key};
+    }
+    return count;
+}
+
+/* Sets restore->old_policy. False: the newest backup is unreadable, or it has no policy. */
 static bool read_old_policy(struct restore *restore)
 {
-    const struct source *source = &restore->source;
-    const struct sr_manifest *newest = restore->plan->newest;
-    struct sr_archive_keyring keys = {.recovery_private = source->key};
-    SR_AUTO(sr_newest_users_close) struct sr_newest_users records = {0};
+    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     struct sr_err ignored = {0};
-    if (source->subjects_key != NULL && !sr_plan_can_decrypt(newest, &source->key->public_half)) {
-        keys.recovery_private = source->subjects_key;
-    }
-    if (sr_newest_users_read(newest, source->targets[0], &keys, &records, &ignored) != SR_OK) {
+    if (sr_archive_read_policy(restore->plan->newest, restore->source.targets[0], keyrings,
+                               list_keyrings(restore, keyrings), &packed, &ignored) != SR_OK) {
         return false;
     }
     SR_SHARED const Strongroom__V1__PolicyState *state =
-        sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
-                         (struct sr_bytes){records.policy.data, records.policy.size});
+        sr_shared_unpack(&strongroom__v1__policy_state__descriptor, sr_buf_bytes(&packed));
     return state != NULL && state->version > 0 &&
            sr_policy_unpack(state->settings, state->n_settings, &restore->old_policy, &ignored) ==
                SR_OK;
+}
+
+/* Returns the log index up to which the restored archives have the control rows. With a bound,
+ * staging may not need the last ones. With --salvage, any of them can turn out to be corrupt. */
+static uint64_t restored_index(const struct restore *restore)
+{
+    const struct sr_plan *plan = restore->plan;
+    if (restore->plan_options.salvage) {
+        return 0;
+    }
+    return (plan->until_revision != 0 || plan->until_ms != 0 ? sr_plan_base(plan)
+                                                             : sr_plan_last(plan))
+        ->body->index;
+}
+
+/* --at selects only the records, so the source's later backups are a source of rows like any other.
+ */
+static void read_later_backups(struct restore *restore)
+{
+    const struct sr_plan *plan = restore->plan;
+    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    struct sr_control_source source = {.targets = targets_of(restore),
+                                       .cluster_id = plan->cluster_id,
+                                       .signers = {plan->full[plan->full_count - 1]->public_key},
+                                       .signed_by = restore->source.signed_by,
+                                       .keyrings = keyrings,
+                                       .keyring_count = list_keyrings(restore, keyrings),
+                                       .skipped_index = restored_index(restore),
+                                       .reached_index = restored_index(restore)};
+    if (plan->newest->body->index > source.skipped_index) {
+        takeover_read_source(&restore->takeover, &source, restore->source.settings.url);
+    }
 }
 
 static int plan_takeover(const struct command_context *ctx, struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
     const Strongroom__Generation *generation = plan->full[plan->full_count - 1]->body->generation;
+    struct sr_archive_keyring keyring = {.recovery_private = restore->source.subjects_key};
     struct takeover_parent parent = {
         .generation = generation != NULL ? *generation : sr_generation_first(plan->cluster_id),
         .revision = plan->newest_revision,
+        .index = plan->newest->body->index,
+        .is_restored = true,
+        .keyring = keyring.recovery_private != NULL ? &keyring : NULL,
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
         .policy_ms = plan->newest->body->started_ms,
         .policy = read_old_policy(restore) ? &restore->old_policy : NULL};
-    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
+    /* Another target may have the rows that are corrupt at this one. */
+    parent.index = restore->takeover.losses.count == 0 ? parent.index : 0;
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     return takeover_plan(&restore->takeover, ctx, restore->config, restore->destination.owner,
                          &parent, &restore->err);
@@ -437,6 +403,8 @@ static int replan(struct restore *restore)
 
 static int take_over(const struct command_context *ctx, struct restore *restore)
 {
+    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
+    read_later_backups(restore);
     if (restore->rehearsal_ms == 0) {
         SR_TRY(plan_takeover(ctx, restore));
     }
@@ -492,7 +460,6 @@ static int run_restore(struct command_context *ctx)
         .to = option_text(ctx, "--to", NULL),
         .fetch_dir = option_text(ctx, "--work", NULL),
         .dry_run = option_is_set(ctx, "--dry-run"),
-        .keeps_old_users = option_is_set(ctx, "--old-users"),
         .lock_fd = -1};
     if (!parse_restore_point(option_text(ctx, "--at", NULL), &restore.plan_options)) {
         return command_usage(ctx,
@@ -519,7 +486,6 @@ static int run_restore(struct command_context *ctx)
     }
     takeover_close(&restore.takeover);
     sr_policy_close(&restore.old_policy);
-    sr_newest_users_close(&restore.newest_users);
     sr_plan_free(restore.plan);
     source_close(&restore.source);
     if (restore.data_dir != NULL) {
@@ -543,7 +509,8 @@ const struct command restore_commands[] = {
                    "start with cluster.initial_policy instead of the policy in the backup"),
             OPTION("--to DIR", "create DIR instead of data_dir"),
             OPTION("--at REVISION|TIME",
-                   "restore to this revision, or to a time such as 2026-11-23T04:05:06Z"),
+                   "restore the records as of this revision, or of a time such as "
+                   "2026-11-23T04:05:06Z; users, holds, and erasures stay the latest"),
             OPTION("--known REVISION", "fail if the backups do not reach this revision",
                    .max = INT64_MAX),
             OPTION("--dry-run",
@@ -551,9 +518,6 @@ const struct command restore_commands[] = {
             OPTION("--salvage", "skip corrupt archives, and restore the rest"),
             OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
                                    "were erased since may reappear, and must be erased again"),
-            OPTION("--old-users",
-                   "restore the users, permissions, passwords, and policy as they were at the "
-                   "restored point, even if they were removed or changed later"),
             OPTION("--drop-keyless", "skip the records of subjects whose keys are lost"),
             OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
             OPTION("--parallel N",

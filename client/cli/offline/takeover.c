@@ -26,7 +26,7 @@ const struct command_option takeover_options[] = {
     OPTION(
         "--takeover-key FILE",
         "a private key that cluster.takeover_keys lists, by default a recovery key; it makes the "
-        "old nodes stop. Stopping a running cluster needs two keys",
+        "old nodes stop, and decrypts later backups. Stopping a running cluster needs two keys",
         .max_count = SR_TAKEOVER_SIGNATURES_MAX - 1),
     OPTION("--accept DIGEST", "accept the losses that an earlier run has printed with this digest"),
     {0}};
@@ -162,7 +162,7 @@ static void list_later_backups(struct takeover *takeover, const struct takeover_
     if (!takeover->stops_running_cluster) {
         losses_add(&takeover->losses, "to keep them, restore from that target",
                    "%s has later backups, up to revision %" PRId64
-                   ": their writes, holds, and erasures are not included",
+                   ": their writes are not included",
                    url, target->newest_revision);
     } else if (!takeover->targets[0].is_source || !takeover->targets[0].is_live) {
         /* The revision advances, so the digest cannot cover it. At a source that the cluster uses
@@ -171,8 +171,8 @@ static void list_later_backups(struct takeover *takeover, const struct takeover_
         (void)snprintf(detail, sizeof(detail),
                        "to keep them, up to revision %" PRId64 ", restore from that target",
                        target->newest_revision);
-        losses_add(&takeover->losses, detail,
-                   "%s has later backups: their writes, holds, and erasures are not included", url);
+        losses_add(&takeover->losses, detail, "%s has later backups: their writes are not included",
+                   url);
     }
 }
 
@@ -243,7 +243,9 @@ static void list_rival(struct takeover *takeover, const struct takeover_cluster 
     (void)snprintf(detail, sizeof(detail),
                    "to keep them, use its disks, or its backups with --cluster %016" PRIx64,
                    rival->generation.cluster_id);
-    losses_add(&takeover->losses, detail, "%s has served since%s%s: its changes are not included",
+    losses_add(&takeover->losses, detail,
+               "%s has served since%s%s: its writes, and any changes that it has not backed up, "
+               "are not included",
                sr_generation_text(&rival->generation, text), has_time ? ", until " : "",
                has_time ? sr_rfc3339_text(rival->heartbeat.time_ms, when) : "");
 }
@@ -266,8 +268,9 @@ static int list_running_cluster(struct takeover *takeover, const struct sr_heart
                    "%s has backed up revision %" PRId64 "; the source ends at %" PRId64,
                    heartbeat->text, heartbeat->backed_up_revision, parent->revision);
     losses_add(&takeover->losses, detail,
-               "cluster %016" PRIx64 " is running: it will stop, and all of its writes, holds, and "
-               "erasures that the source lacks are lost",
+               "cluster %016" PRIx64
+               " is running: it will stop. The writes that the source lacks are lost, and so are "
+               "the changes that it has not backed up yet",
                heartbeat->cluster_id);
     return SR_OK;
 }
@@ -282,6 +285,7 @@ static int list_losses(struct takeover *takeover, const struct takeover_parent *
     for (size_t i = 0; i < takeover->target_count; i++) {
         list_target_losses(takeover, &takeover->targets[i], parent);
     }
+    takeover_read_targets(takeover, parent, policy);
     list_missing_key(takeover, &parent->generation, parent, policy);
     for (size_t i = 0; i < takeover->clusters.count; i++) {
         const struct takeover_cluster *cluster = &takeover->clusters.list[i];
@@ -344,8 +348,9 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
                             sr_json_id(generation.cluster_id), "number",
                             (json_int_t)generation.number),
                   "  takes over   as %s\n", sr_generation_text(&generation, text));
-    return sr_generation_sign(&generation, takeover->keys, takeover->key_count,
-                              &takeover->generation, err);
+    SR_TRY(sr_backup_secret_generate(&takeover->backup_secret, err));
+    return sr_generation_sign(&generation, takeover->backup_secret->public_key, takeover->keys,
+                              takeover->key_count, &takeover->generation, err);
 }
 
 /* ---- The announcement ---- */
@@ -394,6 +399,7 @@ struct sr_create_takeover takeover_for_create(struct takeover *takeover)
     }
     return (struct sr_create_takeover){
         .generation = takeover->generation,
+        .backup_secret = takeover->backup_secret,
         .parent_key = {takeover->parent_key, takeover->has_parent_key ? SR_SIGNING_BYTES : 0},
         .abandoned_clusters = takeover->abandoned_clusters,
         .abandoned_count = takeover->abandoned_count,
@@ -410,5 +416,7 @@ void takeover_close(struct takeover *takeover)
         sr_recovery_private_free(takeover->owned_keys[i]);
     }
     sr_message_free(takeover->generation);
+    sr_backup_secret_free(takeover->backup_secret);
+    sr_buf_wipe(&takeover->control_rows);
     losses_close(&takeover->losses);
 }

@@ -5,11 +5,13 @@
  *
  *   1. survey every target that the command line, the configuration, or the old policy names;
  *   2. watch the heartbeats there for one timeout, to find out whether a cluster is running;
- *   3. print each loss, and get the operator's consent to exactly those (consent.h);
- *   4. sign a generation above all that were seen;
- *   5. once the caller has built the data directory, announce it, and read the targets again.
+ *   3. read the control rows that the old cluster and all later ones have backed up there;
+ *   4. print each loss, and get the operator's consent to exactly those (consent.h);
+ *   5. sign a generation above all that were seen;
+ *   6. once the caller has built the data directory with those rows, announce it, and read the
+ *      announcements again.
  *
- * Nothing before step 5 affects any cluster. After a crash, the command is run again, which only
+ * Nothing before step 6 affects any cluster. After a crash, the command is run again, which only
  * uses up a number. A rehearsal skips all steps. Every function blocks.
  */
 #ifndef SR_CLIENT_CLI_OFFLINE_TAKEOVER_H
@@ -19,6 +21,7 @@
 #include "client/cli/offline/consent.h"
 #include "client/cli/offline/takeover_target.h"
 #include "node/datadir/create.h"
+#include "storage/backup/takeover/control_fetch.h"
 
 /* Those of the old policy, those of the configuration, and the source. */
 #define TAKEOVER_TARGETS_MAX (2 * SR_BACKUP_TARGETS_MAX + 1)
@@ -28,8 +31,12 @@ extern const struct command_option takeover_options[];
 /* The cluster whose state the new one gets. */
 struct takeover_parent {
     Strongroom__Generation generation;
-    int64_t revision;               /* the last that the source has */
-    struct sr_bytes signing_key;    /* of its backups; empty: it has none */
+    int64_t revision; /* the last that the source has */
+    /* The log index that the source has reached. Of a restore: the source has all rows up to it. */
+    uint64_t index;
+    bool is_restored; /* the source is the first target, whose rows the caller has read */
+    const struct sr_archive_keyring *keyring; /* also decrypts its backups; may be NULL */
+    struct sr_bytes signing_key;              /* of its backups; empty: it has none */
     const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
     uint64_t policy_ms;             /* a time at which it had that policy, by its own clock */
     /* The highest generation that its disks know of, if that is a later one; otherwise zero. */
@@ -38,15 +45,18 @@ struct takeover_parent {
 
 /* Zero it first, and close it. */
 struct takeover {
-    struct losses losses; /* the caller may add its own before takeover_plan */
+    struct losses losses;       /* the caller may add its own before takeover_plan */
+    struct sr_buf control_rows; /* likewise; a merged list after takeover_plan */
+    const struct sr_recovery_private
+        *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_keys */
+    size_t key_count;
     /* The rest is private. */
     struct takeover_target targets[TAKEOVER_TARGETS_MAX];
     size_t target_count;
     struct takeover_clusters clusters;
-    const struct sr_recovery_private *keys[SR_TAKEOVER_SIGNATURES_MAX];
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
-    size_t key_count;
     Strongroom__SignedGeneration *generation;
+    struct sr_backup_secret *backup_secret; /* of the new cluster */
     uint8_t parent_key[SR_SIGNING_BYTES];
     bool has_parent_key;
     uint64_t abandoned_clusters[SR_ABANDONED_CLUSTERS_MAX];
@@ -61,15 +71,28 @@ int takeover_read_keys(struct takeover *takeover, const struct command_context *
 /* Adds the target that a restore reads from, before takeover_plan. Its strings are borrowed. */
 void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
                          const char *keys_url);
-/* Runs steps 1 to 4, once. @config and the policy of @parent must outlive @takeover. @node_user
+/* Runs steps 1 to 5, once. @config and the policy of @parent must outlive @takeover. @node_user
  * gets the files at a target that is a directory. SR_REJECTED: consent or a key is missing.
  * SR_CRYPTO. */
 int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
                   const struct sr_config *config, uid_t node_user,
                   const struct takeover_parent *parent, struct sr_err *err);
-/* Returns the arguments with which sr_create runs step 5. They borrow from @takeover, and are zero
+/* Returns the arguments with which sr_create runs step 6. They borrow from @takeover, and are zero
  * if it was not planned, as for a rehearsal. */
 struct sr_create_takeover takeover_for_create(struct takeover *takeover);
 void takeover_close(struct takeover *takeover);
+
+/* ---- takeover_control.c ---- */
+
+/* Adds the rows of @source, which is at @url, to takeover->control_rows. If some cannot be read,
+ * that is a loss. */
+void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
+                          const char *url);
+/* For takeover_plan: does that for each surveyed target, and each cluster from @parent on.
+ * @policy is the parent's, or stands in for it. */
+void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
+                           const struct sr_policy *policy);
+/* Prints what the new cluster has gotten from those rows. */
+void takeover_print_merged(const struct sr_control_installed *merged);
 
 #endif

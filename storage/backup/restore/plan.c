@@ -13,7 +13,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/rfc3339.h"
 #include "storage/backup/restore/plan_internal.h"
 
 uint64_t sr_plan_time(const struct sr_manifest *manifest)
@@ -222,8 +221,8 @@ static int build_plan(struct sr_planner *planner, struct sr_err *err)
     return sr_plan_explain_unreadable(planner, status, err);
 }
 
-static int create(struct sr_targets targets, const struct sr_restore_options *options,
-                  struct sr_plan **ret, struct sr_err *err)
+int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
+                            struct sr_plan **ret, struct sr_err *err)
 {
     sr_check(options->revision == 0 || options->time_ms == 0);
     struct sr_planner planner = {.targets = targets,
@@ -237,40 +236,6 @@ static int create(struct sr_targets targets, const struct sr_restore_options *op
     sr_plan_signer_close(&planner);
     *ret = planner.plan;
     return status;
-}
-
-/* A full backup that started after the requested time can have the records of that time, but later
- * users. Replaces @plan if an earlier full backup leads to the same records. */
-static bool start_earlier(struct sr_targets targets, struct sr_restore_options options,
-                          struct sr_plan **plan)
-{
-    for (size_t i = 0; i < (*plan)->full_count; i++) {
-        const Strongroom__Manifest *body = (*plan)->full[i]->body;
-        options.sequence = body->started_ms <= options.time_ms ? body->sequence : options.sequence;
-    }
-    struct sr_plan *earlier = NULL;
-    bool reaches = options.sequence != 0 &&
-                   create(targets, &options, &earlier, &(struct sr_err){0}) == SR_OK &&
-                   earlier->revision >= (*plan)->revision;
-    sr_plan_free(reaches ? *plan : earlier);
-    *plan = reaches ? earlier : *plan;
-    return reaches;
-}
-
-int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
-                            struct sr_plan **ret, struct sr_err *err)
-{
-    SR_TRY(create(targets, options, ret, err));
-    uint64_t started_ms = sr_plan_base(*ret)->body->started_ms;
-    if (options->time_ms != 0 && started_ms > options->time_ms &&
-        (options->sequence != 0 || !start_earlier(targets, *options, ret))) {
-        char time[SR_RFC3339_CHARS];
-        sr_plan_warn(*ret,
-                     "the users and roles are those of a later backup, of %s: review them before "
-                     "clients connect",
-                     sr_rfc3339_text(started_ms, time));
-    }
-    return SR_OK;
 }
 
 int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,

@@ -146,8 +146,12 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     stage->staged.until_index = until_index(stage->plan);
     stage->staged.stopping = stage->stopping;
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
-    SR_TRY(sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target, *stage->keys,
-                               &keys, err));
+    struct sr_subject_keys_name head = {0};
+    struct sr_subject_source source = stage->subjects;
+    source.fetched = &head;
+    SR_TRY(
+        sr_subject_keys_for(stage->plan, &source, stage->fetch->target, *stage->keys, &keys, err));
+    stage->staged.keys_point = (struct sr_keys_point){head.cluster_id, head.index};
     stage->staged.subject_keys = sr_buf_bytes(&keys);
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));

@@ -95,8 +95,7 @@ void sr_staged_close(struct sr_staged *staged)
     sr_buf_wipe(&staged->users);
     sr_buf_wipe(&staged->policy);
     sr_buf_close(&staged->dictionaries);
-    sr_buf_wipe(&staged->next_users);
-    sr_buf_wipe(&staged->next_policy);
+    sr_buf_wipe(&staged->later_policy);
     sr_free(staged);
 }
 
@@ -220,6 +219,7 @@ static void end_full(struct sr_staged *staged)
     staged->versions = staged->check.info.versions;
     staged->requests = staged->check.info.requests;
     staged->original = true;
+    staged->control_index = staged->state.applied_index;
     /* The store continues from this revision with the versions of the incremental backups. */
     staged->writer->store->apply.revision = staged->state.revision;
 }
@@ -264,23 +264,6 @@ int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader
 
 /* ---- Finish ---- */
 
-/* Removes the access that was revoked after the restored point. */
-static int narrow_users(struct sr_staged *staged, struct sr_err *err)
-{
-    if (staged->is_narrowed || staged->options.newest_users.size == 0) {
-        return SR_OK;
-    }
-    struct sr_bytes old = staged->users.size > 0
-                              ? sr_buf_bytes(&staged->users)
-                              : staged->writer->point.system_records[SR_SYSTEM_USERS].packed;
-    struct sr_buf users = {0};
-    int status = sr_users_narrow(old, staged->options.newest_users, &users, &staged->narrowed, err);
-    sr_buf_wipe(&staged->users);
-    staged->users = users;
-    staged->is_narrowed = true;
-    return status;
-}
-
 /* A restore can enable authentication, so its entry states the previous setting (decision 0132). */
 static void describe_authentication(struct sr_staged *staged)
 {
@@ -315,16 +298,9 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     if (staged->policy.size > 0) {
         *policy = sr_buf_bytes(&staged->policy);
     }
-    struct sr_bytes later = staged->options.newest_policy;
-    bool keeps_point = staged->options.keeps_old_policy || later.size == 0;
-    if (later.size == 0 && staged->stopped) {
-        later = sr_buf_bytes(&staged->next_policy);
-    }
-    *policy = sr_retention_restore(later, *policy, keeps_point, staged->state.compact_revision,
-                                   &staged->policy);
-    if (staged->options.drops_policy) {
-        sr_policy_state_strip(*policy, &staged->policy);
-        *policy = sr_buf_bytes(&staged->policy);
+    if (staged->control_index > staged->state.applied_index) {
+        *policy = sr_retention_restore(sr_buf_bytes(&staged->later_policy), *policy,
+                                       staged->state.compact_revision, &staged->policy);
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);
@@ -401,7 +377,7 @@ static void fill_result(const struct sr_staged *staged, struct sr_staged_result 
                                      .final_revision = sr_store_revision(staged->writer->store),
                                      .erased = staged->erased,
                                      .keyless = staged->keyless,
-                                     .narrowed = staged->narrowed,
+                                     .merged = staged->merged,
                                      .index = state->applied_index,
                                      .term = state->term,
                                      .time_ms = state->timeline.commit_ms,
@@ -414,7 +390,6 @@ static void fill_result(const struct sr_staged *staged, struct sr_staged_result 
 static int complete_state(struct sr_staged *staged, struct sr_err *err)
 {
     describe_authentication(staged);
-    SR_TRY(narrow_users(staged, err));
     return finish_state(staged, err);
 }
 
@@ -424,6 +399,26 @@ static bool may_proceed(void *arg, size_t bytes)
     return (options->stopping == NULL || !atomic_load(options->stopping)) &&
            (options->writer.throttle == NULL ||
             options->writer.throttle(options->writer.arg, bytes));
+}
+
+/* Adds what the archives lack to the verified state. Importing the subjects reopens the store. */
+static int update_state(struct sr_staged *staged, struct sr_err *err)
+{
+    struct sr_snapshot_writer *writer = staged->writer;
+    struct sr_staged_options *options = &staged->options;
+    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
+    SR_TRY(sr_control_install_open(writer->store, options->control_rows, &options->origin, &install,
+                                   err));
+    SR_TRY(sr_control_install_rules(install, writer->store, err));
+    if (options->drops_policy) {
+        SR_TRY(sr_policy_state_drop_settings(writer->store, err));
+        SR_TRY(sr_store_flush_offline(writer->store, err));
+    }
+    SR_TRY(sr_staged_import_subjects(staged, err));
+    SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, true, may_proceed, options, err), err,
+                  "build indexes");
+    return sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
+                                     err);
 }
 
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)
@@ -442,10 +437,7 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
     if (staged->options.limits_leases) {
         SR_TRY_PREFIX(check_leases(staged->writer->store, err), err, "stage an archive");
     }
-    SR_TRY_PREFIX(sr_staged_import_subjects(staged, err), err, "stage an archive");
-    SR_TRY_PREFIX(
-        sr_indexes_rebuild(staged->writer->store, true, may_proceed, &staged->options, err), err,
-        "stage an archive: build indexes");
+    SR_TRY_PREFIX(update_state(staged, err), err, "stage an archive");
     fill_result(staged, ret);
     return SR_OK;
 }

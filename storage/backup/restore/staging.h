@@ -21,7 +21,7 @@
 #include "storage/backup/archive.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/state/audit/audit_offline.h"
-#include "storage/state/auth/users_narrow.h"
+#include "storage/state/control/install.h"
 
 struct sr_staged;
 
@@ -40,10 +40,9 @@ struct sr_staged_options {
      * revision get an error, and throw their caches away. */
     bool mark_compacted;
     int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
-    struct sr_bytes subject_keys;  /* decrypted (subject_keys.h); borrowed; may be empty */
-    struct sr_bytes newest_users;  /* as from sr_newest_users_fetch; borrowed; may be empty */
-    struct sr_bytes newest_policy; /* likewise; it replaces that of the restored point */
-    bool keeps_old_policy;         /* newest_policy only adds its patterns and holds */
+    struct sr_bytes subject_keys;    /* decrypted (subject_keys.h); borrowed; may be empty */
+    struct sr_keys_point keys_point; /* of those */
+    struct sr_bytes control_rows;  /* of later backups and other sources; a merged list; borrowed */
     bool drops_keyless;            /* as in struct sr_subject_source */
     struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */
@@ -76,7 +75,7 @@ struct sr_staged_result {
     uint64_t requests;
     uint64_t erased;  /* records that were deleted, since their subjects are erased */
     uint64_t keyless; /* likewise, since their keys are lost; includes retained versions */
-    struct sr_users_narrowed narrowed; /* by options.newest_users */
+    struct sr_control_installed merged; /* from options.control_rows */
     uint8_t state_hash[32];
     bool state_hash_is_original; /* the old cluster had the same hash at this revision */
 };

@@ -35,28 +35,31 @@ struct sr_staged {
     uint32_t next_sub;     /* with state.revision: the next version to take */
     bool has_encrypted;    /* incremental backups had encrypted values of subjects */
     bool original;         /* state.hash is that of the old cluster */
-    bool is_narrowed;      /* users has only the access that options.newest_users still gives */
     uint64_t versions;
     uint64_t requests;
-    struct sr_buf audit_state;         /* empty: that of the full backup */
-    struct sr_buf audit_users;         /* likewise; the users at the end of the audit log */
-    struct sr_buf users;               /* likewise */
-    struct sr_buf policy;              /* likewise */
-    struct sr_buf dictionaries;        /* the newest state in any incremental backup */
-    struct sr_buf next_users;          /* at the end of the current archive */
-    struct sr_buf next_policy;         /* likewise */
-    uint64_t erased, keyless;          /* as in struct sr_staged_result */
-    struct sr_users_narrowed narrowed; /* likewise */
-    EVP_CIPHER_CTX *sum;               /* over all versions, as they were put */
-    EVP_CIPHER_CTX *readback_sum;      /* likewise, as they are read back */
+    struct sr_buf audit_state;  /* empty: that of the full backup */
+    struct sr_buf audit_users;  /* likewise; the users at the end of the audit log */
+    struct sr_buf policy;       /* likewise; at the end of the last complete archive */
+    struct sr_buf dictionaries; /* the newest state in any incremental backup */
+    /* The users, the policy, and the control rows are all as of this entry. It is the end of the
+     * last archive, even if the restore stops within that, because access never goes back in time.
+     */
+    uint64_t control_index;
+    struct sr_buf users;                /* empty: those of the full backup */
+    struct sr_buf later_policy;         /* likewise */
+    uint64_t erased, keyless;           /* as in struct sr_staged_result */
+    struct sr_control_installed merged; /* likewise */
+    EVP_CIPHER_CTX *sum;                /* over all versions, as they were put */
+    EVP_CIPHER_CTX *readback_sum;       /* likewise, as they are read back */
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
-    bool imports_audit; /* its audit entries continue the staged ones */
-    int64_t base;       /* the last revision before this archive */
-    bool stopped;       /* the bound is reached; never reset */
-    bool link_open;     /* the hash of the last revision is being made */
-    bool added;         /* this archive had something new */
+    bool imports_control; /* it ends after control_index */
+    bool imports_audit;   /* its audit entries continue the staged ones */
+    int64_t base;         /* the last revision before this archive */
+    bool stopped;         /* the bound is reached; never reset */
+    bool link_open;       /* the hash of the last revision is being made */
+    bool added;           /* this archive had something new */
     struct sr_statehash *hash;
 
     struct sr_pin pin;

@@ -8,9 +8,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "proto/shared.h"
-#include "proto/users.pb-c.h"
 #include "storage/backup/restore/staging_impl.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
@@ -216,6 +215,31 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
                                  : SR_OK;
 }
 
+/* ---- Users, the policy, and control rows ---- */
+
+static void begin_control(struct sr_staged *staged, const struct sr_incremental_header *header)
+{
+    if (header->info.index <= staged->control_index) {
+        staged->imports_control = false;
+        return;
+    }
+    staged->imports_control = true;
+    staged->control_index = header->info.index;
+    sr_buf_wipe(&staged->users);
+    sr_buf_append(&staged->users, header->users_record.data, header->users_record.size);
+    sr_buf_clear(&staged->later_policy);
+    sr_buf_append(&staged->later_policy, header->policy_record.data, header->policy_record.size);
+}
+
+static int put_control_rows(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(data.data, data.size);
+    SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
+    (void)sr_read_u8(&reader); /* its kind */
+    return staged->imports_control ? sr_control_put_list(staged->writer->store, &reader, err)
+                                   : SR_OK;
+}
+
 /* ---- Chunks ---- */
 
 static bool started_in_time(const struct sr_staged *staged, const struct sr_incremental_info *info)
@@ -223,7 +247,7 @@ static bool started_in_time(const struct sr_staged *staged, const struct sr_incr
     return staged->options.until_index == 0 || info->index <= staged->options.until_index;
 }
 
-/* Whether an archive has no new revision, but a later state within the bound, as of the users. */
+/* Whether an archive has no new revision, but a later state within the bound. */
 static bool adds_only_state(const struct sr_staged *staged, const struct sr_incremental_info *info)
 {
     return info->until == staged->state.revision && info->index > staged->state.applied_index &&
@@ -243,10 +267,7 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         staged->incremental = header.info;
         staged->added = adds_only_state(staged, &header.info);
         begin_audit(staged, &header);
-        sr_buf_wipe(&staged->next_users);
-        sr_buf_append(&staged->next_users, header.users_record.data, header.users_record.size);
-        sr_buf_clear(&staged->next_policy);
-        sr_buf_append(&staged->next_policy, header.policy_record.data, header.policy_record.size);
+        begin_control(staged, &header);
         /* A restore that stops within the archive needs this state too. */
         if (sr_dictionary_state_is_newer(header.dictionaries,
                                          sr_buf_bytes(&staged->dictionaries))) {
@@ -257,6 +278,9 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         break;
     case SR_SNAPSHOT_AUDIT:
         SR_TRY(put_audit(staged, chunk->data, err));
+        break;
+    case SR_SNAPSHOT_CONTROL:
+        SR_TRY(put_control_rows(staged, chunk->data, err));
         break;
     case SR_SNAPSHOT_LEASES:
         SR_TRY(put_leases(staged, chunk->data, err));
@@ -281,7 +305,7 @@ static void apply_end_state(struct sr_staged *staged)
     struct sr_state *state = &staged->state;
 
     sr_buf_clear(&staged->policy);
-    sr_buf_append(&staged->policy, staged->next_policy.data, staged->next_policy.size);
+    sr_buf_append(&staged->policy, staged->later_policy.data, staged->later_policy.size);
     state->applied_index = incremental->index;
     state->term = incremental->term;
     if (incremental->compact_revision > state->compact_revision) {
@@ -293,31 +317,9 @@ static void apply_end_state(struct sr_staged *staged)
     }
 }
 
-static bool is_auth_enabled(struct sr_bytes users)
-{
-    SR_SHARED const Strongroom__AuthState *state =
-        users.size > 0 ? sr_shared_unpack(&strongroom__auth_state__descriptor, users) : NULL;
-    return state != NULL && state->enabled;
-}
-
-/* An archive that ends after the bound may have later grants. Its users count only if it enables
- * authentication, which may have protected the records that were taken from it. */
-static bool takes_users(const struct sr_staged *staged)
-{
-    struct sr_bytes users = staged->users.size > 0
-                                ? sr_buf_bytes(&staged->users)
-                                : staged->writer->point.system_records[SR_SYSTEM_USERS].packed;
-    return (!staged->stopped && started_in_time(staged, &staged->incremental)) ||
-           (!is_auth_enabled(users) && is_auth_enabled(sr_buf_bytes(&staged->next_users)));
-}
-
 int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
 {
     SR_TRY(end_link(staged, err));
-    if (staged->added && takes_users(staged)) {
-        sr_buf_wipe(&staged->users);
-        sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
-    }
     if (staged->added && !staged->stopped) {
         apply_end_state(staged);
     }

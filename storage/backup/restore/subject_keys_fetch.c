@@ -137,6 +137,9 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
             min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
+            if (got == SR_OK && source->fetched != NULL) {
+                *source->fetched = *name;
+            }
             if (got == SR_OK || status != SR_KEY) {
                 status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
             }

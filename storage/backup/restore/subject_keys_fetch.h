@@ -15,9 +15,10 @@ struct sr_subject_source {
     const char *signed_by; /* a cluster restored from these backups */
     /* The current cluster, whose keys replace those that it has adopted; 0: it is unknown. */
     uint64_t current_id;
-    const Strongroom__Lineage *lineage; /* of that cluster; or NULL */
-    bool may_be_stale;                  /* older keys are better than none */
-    bool drops_keyless;                 /* skip records whose keys are lost */
+    const Strongroom__Lineage *lineage;   /* of that cluster; or NULL */
+    bool may_be_stale;                    /* older keys are better than none */
+    bool drops_keyless;                   /* skip records whose keys are lost */
+    struct sr_subject_keys_name *fetched; /* receives the name of the head that is used; optional */
 };
 
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */

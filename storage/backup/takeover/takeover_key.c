@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Signs the four fields of a generation with Ed25519 (RFC 8032). A label precedes them, because a
- * recovery key also signs the results of restore tests.
+ * Signs the four fields of a generation, and its first signing key, with Ed25519 (RFC 8032). A
+ * label precedes them, because a recovery key also signs the results of restore tests.
  */
 #include "storage/backup/takeover/takeover_key.h"
 
@@ -44,16 +44,19 @@ bool sr_takeover_keys_include(const struct sr_takeover_keys *keys,
     return false;
 }
 
-static void append_signed_text(const Strongroom__Generation *generation, struct sr_buf *out)
+static void append_signed_text(const Strongroom__Generation *generation,
+                               const uint8_t signing_key[SR_SIGNING_BYTES], struct sr_buf *out)
 {
     sr_buf_append(out, LABEL, sizeof(LABEL));
     sr_buf_append_u64(out, generation->store_id);
     sr_buf_append_u64(out, generation->number);
     sr_buf_append_u64(out, generation->start_ms);
     sr_buf_append_u64(out, generation->cluster_id);
+    sr_buf_append(out, signing_key, SR_SIGNING_BYTES);
 }
 
 int sr_generation_sign(const Strongroom__Generation *generation,
+                       const uint8_t signing_key[SR_SIGNING_BYTES],
                        const struct sr_recovery_private *const *keys, size_t count,
                        Strongroom__SignedGeneration **ret, struct sr_err *err)
 {
@@ -62,7 +65,7 @@ int sr_generation_sign(const Strongroom__Generation *generation,
     Strongroom__KeySignature *pointers[SR_TAKEOVER_SIGNATURES_MAX];
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     sr_check(count <= SR_TAKEOVER_SIGNATURES_MAX);
-    append_signed_text(generation, &text);
+    append_signed_text(generation, signing_key, &text);
     for (size_t i = 0; i < count; i++) {
         SR_TRY(sr_ed25519_sign(keys[i]->signing_seed, sr_buf_bytes(&text), values[i], err));
         strongroom__key_signature__init(&signatures[i]);
@@ -73,23 +76,35 @@ int sr_generation_sign(const Strongroom__Generation *generation,
     }
     Strongroom__SignedGeneration result = STRONGROOM__SIGNED_GENERATION__INIT;
     result.generation = sr_unconst(generation);
+    result.signing_key = sr_binary_from((struct sr_bytes){signing_key, SR_SIGNING_BYTES});
     result.signatures = pointers;
     result.n_signatures = count;
     *ret = sr_message_copy(&result.base);
     return SR_OK;
 }
 
+bool sr_generation_is_signed_by(const Strongroom__SignedGeneration *restored,
+                                const uint8_t public_key[SR_SIGNING_BYTES])
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    append_signed_text(restored->generation, restored->signing_key.data, &text);
+    for (size_t i = 0; i < restored->n_signatures; i++) {
+        const Strongroom__KeySignature *signature = restored->signatures[i];
+        if (memcmp(signature->public_key.data, public_key, SR_SIGNING_BYTES) == 0 &&
+            sr_ed25519_verify(public_key, sr_buf_bytes(&text), signature->value.data,
+                              &(struct sr_err){0}) == SR_OK) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int sr_generation_verify(const struct sr_policy *policy,
                          const Strongroom__SignedGeneration *restored, struct sr_err *err)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     struct sr_takeover_keys keys = sr_takeover_keys_of(policy);
-    append_signed_text(restored->generation, &text);
-    for (size_t i = 0; i < restored->n_signatures; i++) {
-        const Strongroom__KeySignature *signature = restored->signatures[i];
-        if (sr_takeover_keys_include(&keys, signature->public_key.data) &&
-            sr_ed25519_verify(signature->public_key.data, sr_buf_bytes(&text),
-                              signature->value.data, &(struct sr_err){0}) == SR_OK) {
+    for (size_t i = 0; i < keys.count; i++) {
+        if (sr_generation_is_signed_by(restored, keys.list[i])) {
             return SR_OK;
         }
     }

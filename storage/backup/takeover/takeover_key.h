@@ -28,11 +28,16 @@ struct sr_takeover_keys sr_takeover_keys_of(const struct sr_policy *policy);
 bool sr_takeover_keys_include(const struct sr_takeover_keys *keys,
                               const uint8_t public_key[SR_SIGNING_BYTES]);
 
-/* Returns @generation with a signature by each of the @count @keys, at most
- * SR_TAKEOVER_SIGNATURES_MAX. Free @ret with sr_message_free. SR_CRYPTO. */
+/* Returns @generation and the first backup @signing_key of its cluster, with a signature by each of
+ * the @count @keys, at most SR_TAKEOVER_SIGNATURES_MAX. Free @ret with sr_message_free. SR_CRYPTO.
+ */
 int sr_generation_sign(const Strongroom__Generation *generation,
+                       const uint8_t signing_key[SR_SIGNING_BYTES],
                        const struct sr_recovery_private *const *keys, size_t count,
                        Strongroom__SignedGeneration **ret, struct sr_err *err);
+/* Whether @public_key has signed the valid @restored. */
+bool sr_generation_is_signed_by(const Strongroom__SignedGeneration *restored,
+                                const uint8_t public_key[SR_SIGNING_BYTES]);
 /* Checks that a takeover key of @policy has signed the valid @restored. SR_REJECTED. */
 int sr_generation_verify(const struct sr_policy *policy,
                          const Strongroom__SignedGeneration *restored, struct sr_err *err);

@@ -94,6 +94,7 @@ static int verify_small_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, struct 
 {
     const struct sr_table_digests *digests = &lmdb->digests;
     SR_TRY(sr_table_digest_verify(digests, SR_DIGEST_REQUEST, txn, lmdb->request, err));
+    SR_TRY(sr_table_digest_verify(digests, SR_DIGEST_CONTROL, txn, lmdb->control, err));
 
     if (!atomic_load(&lmdb->has_leases)) {
         return SR_OK;

@@ -125,6 +125,9 @@ static int open_tables(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struc
     if (status == 0) {
         status = mdb_dbi_open(txn, "request", flags, &lmdb->request);
     }
+    if (status == 0) {
+        status = mdb_dbi_open(txn, "control", flags, &lmdb->control);
+    }
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "open tables", err);
 }
 

@@ -10,6 +10,7 @@
  *    log      revision u64, sub u32,    encrypted name, header, and value, split into chunks that
  *             chunk u16                 fill the pages; new events are only appended
  *    entries  see entries.h
+ *    control  see control_table.h
  *    request  see request_ids.h
  *    audit    see audit_table.h
  *    audit_index  see audit_index.h
@@ -63,6 +64,7 @@ struct sr_lmdb {
     MDB_dbi log;
     MDB_dbi request;
     MDB_dbi entries;
+    MDB_dbi control;
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
     MDB_dbi audit; /* this and the next only if has_audit */

@@ -43,8 +43,8 @@ static bool has_encrypted_names(const char *name)
     return strcmp(name, "idx") == 0 || strcmp(name, "entries") == 0;
 }
 
-/* The other tables are bounded, and startup loads them anyway. `attached` grows too, but its
- * readers would not notice a hidden row. */
+/* The other tables are bounded, and startup loads them anyway. `attached` and `control` grow too,
+ * but their readers would not notice a hidden row. */
 static bool grows_with_data(const char *name)
 {
     return has_encrypted_names(name) || strcmp(name, "log") == 0;

@@ -39,11 +39,17 @@ static uint64_t hash_with_tag(const struct sr_table_digests *digests, MDB_val ke
     return hash_bytes(digests, both, sizeof(both));
 }
 
+/* Whether a row of @table can be replaced, so that its key does not determine its value. */
+static bool covers_tag(enum sr_digest_table table)
+{
+    return table == SR_DIGEST_META || table == SR_DIGEST_ENTRIES || table == SR_DIGEST_CONTROL;
+}
+
 static uint64_t hash_row(const struct sr_table_digests *digests, enum sr_digest_table table,
                          MDB_val key, MDB_val value)
 {
     const uint8_t *bytes = key.mv_data;
-    if (table == SR_DIGEST_META || table == SR_DIGEST_ENTRIES) {
+    if (covers_tag(table)) {
         return hash_with_tag(digests, key, value);
     }
     /* The first chunk of a record determines the size of those that follow. */
@@ -82,15 +88,15 @@ int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_tabl
 void sr_table_digest_remove(struct sr_table_digests *digests, enum sr_digest_table table,
                             MDB_val key)
 {
-    sr_check(table != SR_DIGEST_META && table != SR_DIGEST_ENTRIES);
+    sr_check(!covers_tag(table));
     digests->sums[table] -= hash_row(digests, table, key, (MDB_val){0});
 }
 
 int sr_table_digest_verify(const struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, struct sr_err *err)
 {
-    static const char *const names[SR_DIGEST_TABLES] = {"meta",     "log",     "lease",
-                                                        "attached", "request", "entries"};
+    static const char *const names[SR_DIGEST_TABLES] = {"meta",    "log",     "lease",  "attached",
+                                                        "request", "entries", "control"};
     MDB_cursor *cursor = NULL;
     MDB_val key = {0};
     MDB_val value = {0};

@@ -10,7 +10,7 @@
  *
  *   table                     the hash of a row covers
  *   meta                      its name and its authentication tag; `state` itself is left out
- *   entries                   its key and its authentication tag
+ *   entries, control          its key and its authentication tag
  *   log                       the revision and subrevision of its first chunk
  *   lease, attached, request  its key, which determines the value
  *   idx                       only for links (links.h): its key. They are also counted
@@ -34,6 +34,7 @@ enum sr_digest_table {
     SR_DIGEST_ATTACHED,
     SR_DIGEST_REQUEST,
     SR_DIGEST_ENTRIES,
+    SR_DIGEST_CONTROL,
     SR_DIGEST_LINKS,
     SR_DIGEST_LINK_COUNT, /* each link adds 1 */
     SR_DIGEST_TABLES

@@ -22,6 +22,12 @@
 #include "storage/mvcc/system_record.h"
 #include "storage/mvcc/timeline.h"
 
+/* Summarizes the control rows (storage/mvcc/control/control_table.h). */
+struct sr_control_head {
+    uint64_t changes; /* rises with each change of a row, which makes a backup due */
+    int64_t revision; /* no row has a later one */
+};
+
 /* The state at one applied index, except the keys. */
 struct sr_state {
     uint64_t applied_index;
@@ -37,6 +43,7 @@ struct sr_state {
     struct sr_subjects_point subjects;
     struct sr_request_clock requests;
     uint64_t leases_granted; /* number of the last lease granted; 0: none */
+    struct sr_control_head control;
 };
 
 struct sr_dedup_entry;  /* storage/mvcc/dedup/request_ids.h */
@@ -66,6 +73,9 @@ struct sr_memtable {
     struct sr_lease_change *leases_last;
     size_t leases_bytes; /* counted likewise */
     struct sr_memtable_leases by_lease;
+
+    /* A list of changed control rows, oldest first. Owned and counted in the same way. */
+    struct sr_buf control_rows;
 
     /* Blocks of the audit log, oldest first (audit_table.c). Readers follow the links. */
     _Atomic(struct sr_audit_row *) audit;

@@ -34,6 +34,18 @@ int sr_store_flush_offline(struct sr_store *store, struct sr_err *err)
     return sr_store_flush(store, err);
 }
 
+int sr_store_flush_if_full(struct sr_store *store, struct sr_err *err)
+{
+    sr_store_publish(store, store->apply.applied_index);
+    if (!sr_store_freeze(store, false)) {
+        return SR_OK;
+    }
+    sr_store_refresh(store);
+    return sr_store_has_space(store)
+               ? sr_store_flush(store, err)
+               : sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
+}
+
 int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, struct sr_err *err)
 {
     struct sr_state *state = &store->apply;
@@ -79,4 +91,14 @@ int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origi
     (void)sr_apply_context_of(store);
     sr_audit_detail(&description, "cause", "%s", cause);
     return append(store, origin, "restore.delete", &description.detail, keys, err);
+}
+
+int sr_audit_record_merge(struct sr_store *store, const struct sr_audit_origin *origin,
+                          const struct sr_buf *detail, struct sr_bytes keys, struct sr_err *err)
+{
+    if (origin->operation == NULL || store->system_records[SR_SYSTEM_AUDIT] == NULL) {
+        return SR_OK;
+    }
+    (void)sr_apply_context_of(store);
+    return append(store, origin, "restore.merge", detail, keys, err);
 }

@@ -21,6 +21,8 @@ struct sr_audit_origin {
 
 /* Flushes changes that were made without advancing the applied index. Fails as sr_store_flush. */
 int sr_store_flush_offline(struct sr_store *store, struct sr_err *err);
+/* The same, but only if the memtable is full. SR_NO_SPACE: the disk has reached its reserve. */
+int sr_store_flush_if_full(struct sr_store *store, struct sr_err *err);
 /* Skips to the first revision of a cluster that is created at @time_ms, and flushes. The skipped
  * revisions count as compacted (decision 0089). */
 int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, struct sr_err *err);
@@ -34,5 +36,10 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
  * without keys or without an audit log. The caller flushes. SR_CRYPTO. */
 int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origin *origin,
                              const char *cause, struct sr_bytes keys, struct sr_err *err);
+
+/* Then record that it has made the change @detail (name=value) about @keys, because another source
+ * has it. Does nothing without an audit log. The caller flushes. SR_CRYPTO. */
+int sr_audit_record_merge(struct sr_store *store, const struct sr_audit_origin *origin,
+                          const struct sr_buf *detail, struct sr_bytes keys, struct sr_err *err);
 
 #endif

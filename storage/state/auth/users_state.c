@@ -11,6 +11,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/state/auth/users_command.h"
+#include "storage/state/control/stamp.h"
 
 /* Unpacks @system_record into @arena; NULL yields an empty state. Returns NULL if it is
  * malformed. */
@@ -93,17 +94,35 @@ static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t ep
     return system_record;
 }
 
+Strongroom__AuthState *sr_users_state_copy(const struct sr_store *store, struct sr_arena *arena)
+{
+    Strongroom__AuthState *users = unpack_record(arena, &strongroom__auth_state__descriptor,
+                                                 store->system_records[SR_SYSTEM_USERS]);
+    sr_check(users != NULL); /* validated when it was installed */
+    return users;
+}
+
+int sr_users_state_install(struct sr_store *store, struct sr_statehash *hash,
+                           const Strongroom__AuthState *users, struct sr_err *err)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    sr_control_stamp_users(store, sr_users_state_copy(store, &arena), users);
+    struct sr_system_record *next = pack(&users->base, users->epoch);
+    next->cached[SR_USERS_ENABLED] = (unsigned)users->enabled;
+    return sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err);
+}
+
 static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct sr_arena *arena,
                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
-    Strongroom__AuthState *users = unpack_record(arena, &strongroom__auth_state__descriptor,
-                                                 store->system_records[SR_SYSTEM_USERS]);
+    Strongroom__AuthState *users = sr_users_state_copy(store, arena);
     Strongroom__SessionState *sessions = unpack_record(
         arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
     bool users_changed = false;
     bool sessions_changed = false;
-    sr_check(users != NULL && sessions != NULL); /* validated when they were installed */
+    sr_check(sessions != NULL); /* validated when it was installed */
     *ret_error = sr_users_execute(arena, users, command, &users_changed);
     if (*ret_error == SR_API_NONE && users_changed &&
         protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX) {
@@ -114,9 +133,7 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
             sr_sessions_execute(arena, sessions, users, command, wall_ms, &sessions_changed);
     }
     if (*ret_error == SR_API_NONE && users_changed) {
-        struct sr_system_record *next = pack(&users->base, users->epoch);
-        next->cached[SR_USERS_ENABLED] = (unsigned)users->enabled;
-        SR_TRY(sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err));
+        SR_TRY(sr_users_state_install(store, hash, users, err));
     }
     if (*ret_error == SR_API_NONE && sessions_changed) {
         SR_TRY(sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,

@@ -25,6 +25,13 @@ static inline bool sr_users_auth_enabled(const struct sr_store *store)
     return users != NULL && users->cached[SR_USERS_ENABLED] != 0;
 }
 
+/* Apply thread: unpacks the current users and roles into @arena, where the caller may edit them. */
+Strongroom__AuthState *sr_users_state_copy(const struct sr_store *store, struct sr_arena *arena);
+/* Apply thread: makes @users, which has a later epoch, the current state, and stamps the control
+ * rows in which it differs. Fails only if the store fails. */
+int sr_users_state_install(struct sr_store *store, struct sr_statehash *hash,
+                           const Strongroom__AuthState *users, struct sr_err *err);
+
 /* Apply thread: executes @command, whose timestamp is @wall_ms, as part of the current entry. Fails
  * only if the store fails. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,

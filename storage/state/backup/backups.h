@@ -33,6 +33,11 @@ uint64_t sr_store_catalog_epoch(const struct sr_store *store);
  * is none yet, it is empty and has epoch 0. */
 const Strongroom__BackupCatalog *sr_store_catalog(struct sr_store *store);
 
+/* For a store without threads that has no catalog: creates one with a copy of @secret. The caller
+ * flushes. SR_CRYPTO. */
+int sr_backup_create_catalog(struct sr_store *store, const struct sr_backup_secret *secret,
+                             struct sr_err *err);
+
 /* Any thread: copies the backup secret; free it with sr_backup_secret_free. SR_NOT_FOUND, with a
  * text, if there is no catalog yet. */
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
@@ -98,7 +103,8 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
  * or its backups would have a gap. @with_incrementals: incremental backups are made. */
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_incrementals);
-/* Counts the applied changes of users and the policy, which have no revision. Any thread. */
+/* Counts the applied changes of control rows and dictionaries, which need not have a revision. Any
+ * thread. */
 uint64_t sr_backup_rules_epoch(const struct sr_store *store);
 /* Returns how many backups the current secret has encrypted, at the targets in @catalog. */
 uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog);

@@ -12,6 +12,8 @@
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/apply_internal.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/related.h"
 
@@ -94,6 +96,16 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
         install_catalog(store, hash, sr_buf_bytes(&out), sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
     return status;
+}
+
+int sr_backup_create_catalog(struct sr_store *store, const struct sr_backup_secret *secret,
+                             struct sr_err *err)
+{
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    SR_AUTO_WIPE(packed);
+    sr_backup_secret_pack(secret, packed);
+    return create_catalog(store, sr_apply_context_of(store)->hash,
+                          (struct sr_bytes){packed, sizeof(packed)}, err);
 }
 
 static int apply_init(struct sr_store *store, struct sr_statehash *hash,
@@ -244,6 +256,6 @@ int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret
 
 uint64_t sr_backup_rules_epoch(const struct sr_store *store)
 {
-    return atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) +
-           atomic_load(&store->record_epochs[SR_SYSTEM_POLICY]);
+    return sr_store_control_changes(store) +
+           atomic_load(&store->record_epochs[SR_SYSTEM_DICTIONARIES]);
 }

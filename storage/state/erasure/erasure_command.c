@@ -8,15 +8,18 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/cluster.pb-c.h"
+#include "proto/command.h"
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/control/stamp.h"
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
+#include "storage/state/erasure/legacy.h"
 #include "storage/state/erasure/sweep.h"
 #include "storage/state/index/build.h"
 #include "storage/state/kv/response.h"
@@ -39,6 +42,7 @@ struct erasure_builder {
     struct sr_key_copies copies;
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
     Strongroom__LegacyErasure legacy;
+    bool repeats_erasure; /* of another cluster, where its grace period has passed */
 };
 
 /* Whether a new key epoch can begin with @random. */
@@ -55,91 +59,6 @@ static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData ran
     sr_subject_derive(random.data, SR_DERIVE_TAG, sr_bytes_of(""), tag);
     state->epoch_tag = sr_get_u32(tag);
     state->key_epoch++;
-}
-
-/* ---- Legacy values ---- */
-
-/* Legacy values were written before their pattern, so no subject key encrypts them (decision 0080).
- * Nodes remove compacted versions at different times, so the results here depend only on versions
- * that can still be read. */
-
-/* Whether @key has a legacy value at @revision, or was deleted between its compaction and then. A
- * later legacy value is a copy of one that was live then: a put with ignore_value. */
-static int is_legacy(const struct sr_change *change, struct sr_bytes key, int64_t revision,
-                     bool *ret, struct sr_err *err)
-{
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(change->view);
-    int64_t compacted = change->compact_revision;
-    struct sr_version version;
-    SR_TRY(sr_key_compact_revision(change->view, policy, key, &compacted, err));
-    int status = sr_view_get_any(change->view, key, revision > compacted ? revision : compacted,
-                                 &version, err);
-    if (status == SR_NOT_FOUND && compacted < change->compact_revision) {
-        /* A purge may have left only a copy, and this member may have removed its marker. */
-        status = sr_view_get_oldest(change->view, key, revision + 1, &(struct sr_work){0}, &version,
-                                    err);
-    }
-    *ret = status == SR_OK && version.mod_revision != 0 &&
-           (version.tombstone ? version.mod_revision > compacted : !version.encrypted);
-    return status == SR_NOT_FOUND ? SR_OK : status;
-}
-
-/* The same for any key of @interval. */
-static int has_legacy(const struct sr_change *change, const struct sr_interval *interval,
-                      int64_t revision, bool *ret, struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
-    SR_TRY(sr_scan_open(change->view, interval, INT64_MAX, NULL, &scan, err));
-    *ret = false;
-    sr_scan_include_compacted(scan);
-    int status = SR_OK;
-    while (status == SR_OK && !*ret) {
-        struct sr_bytes key;
-        struct sr_version version;
-        status = sr_scan_next(scan, &key, &version, err);
-        if (status == SR_OK) {
-            SR_TRY(is_legacy(change, key, revision, ret, err));
-        }
-    }
-    return status == SR_NOT_FOUND ? SR_OK : status;
-}
-
-/* Whether the cluster may have had a record below the new pattern @text. */
-static int pattern_is_late(const struct sr_change *change, const char *text, bool *ret,
-                           struct sr_err *err)
-{
-    /* All keys that begin with what precedes the first star. That is empty or ends with a slash. */
-    uint8_t end[SR_SUBJECT_PATTERN_BYTES_MAX] = {0};
-    size_t size = strcspn(text, "*");
-    struct sr_interval interval = {{(const uint8_t *)text, size}, {end, size > 0 ? size : 1}};
-    if (size > 0) {
-        memcpy(end, text, size);
-        end[size - 1]++;
-    }
-    *ret = change->compact_revision > 0;
-    return *ret ? SR_OK : has_legacy(change, &interval, INT64_MAX, ret, err);
-}
-
-/* Set `compacted` and `has_copies` of @entry, whose subject has the keys of @interval. */
-static int find_legacy(const struct sr_change *change, const Strongroom__ErasureState *state,
-                       const struct sr_interval *interval, Strongroom__ErasureEntry *entry,
-                       struct sr_err *err)
-{
-    const Strongroom__SubjectPattern *pattern = NULL;
-    for (size_t i = 0; i < state->n_patterns; i++) {
-        if (sr_subject_size(state->patterns[i]->text, interval->begin) > 0) {
-            pattern = state->patterns[i];
-        }
-    }
-    if (pattern == NULL || !pattern->is_late) {
-        return SR_OK;
-    }
-    int64_t compacted = change->compact_revision;
-    bool is_found = false;
-    int status = has_legacy(change, interval, pattern->revision, &is_found, err);
-    entry->compacted = is_found;
-    entry->has_copies = is_found || compacted > 0; /* what compaction removed is not known */
-    return status;
 }
 
 /* ---- Erasing one subject ---- */
@@ -257,6 +176,8 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
     hidden.revision = sr_change_revision(&step->change);
     sr_subjects_hide(step->table, step->subject.id, step->hidden == NULL ? &hidden : NULL,
                      hidden.revision);
+    sr_control_stamp_hidden(step->change.store, step->subject.id,
+                            step->hidden == NULL ? &hidden : NULL);
     sr_subjects_advance(step->table, NULL);
     enter_epoch(state, step->command->random);
     state->hidden_epoch = state->key_epoch;
@@ -356,11 +277,15 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->number = ++state->erasures;
     entry->subject = step->command->subject;
     entry->time_ms = step->wall_ms;
-    SR_TRY(find_legacy(&step->change, state, &step->keys, entry, err));
+    SR_TRY(sr_legacy_describe_erasure(&step->change, state, &step->keys, entry, err));
     SR_TRY(delete_records(step, entry, err));
     SR_TRY(remove_legacy(step, entry, err));
     SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
     sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
+    if (step->hidden != NULL) {
+        sr_control_stamp_hidden(builder->store, step->subject.id, NULL);
+    }
+    sr_control_stamp_erasure(builder->store, step->subject.id);
     /* A restore of any backup needs the row in order to omit legacy values. */
     entry->had_key = sr_subjects_erase(step->table, step->subject.id, step->command->random.data,
                                        entry->has_copies ? 0 : entry->revision);
@@ -410,6 +335,9 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     }
     if (step->error != SR_API_NONE) {
         return SR_OK;
+    }
+    if (step->builder->repeats_erasure) {
+        return destroy(step, err);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         return hidden != NULL || grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
@@ -613,7 +541,7 @@ static int classify_patterns(struct erasure_builder *builder, const struct sr_ch
 {
     for (size_t i = first; i < builder->state.n_patterns; i++) {
         bool is_late = false;
-        SR_TRY(pattern_is_late(change, builder->patterns[i]->text, &is_late, err));
+        SR_TRY(sr_legacy_pattern_is_late(change, builder->patterns[i]->text, &is_late, err));
         builder->patterns[i]->is_late = is_late;
         if (is_late) { /* the log has legacy values, even after the history is compacted */
             builder->state.key_index = builder->store->apply.applied_index + 1;
@@ -752,6 +680,28 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
         SR_TRY(install(builder, change->hash, err));
     }
     return SR_OK;
+}
+
+int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                      Strongroom__ErasureErase *request, uint64_t wall_ms,
+                      enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_store *store = change->store;
+    SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
+    SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
+    Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, request);
+    builder->repeats_erasure = true;
+    *ret_error = SR_API_NONE;
+    if (request->subject.len > 0) {
+        SR_TRY(apply_request(builder, *change, &command, wall_ms, &(struct sr_reply){0}, ret_error,
+                             err));
+    } else if (may_advance(builder, request->random)) {
+        (void)sr_subjects_erase(store->subjects, id, request->random.data, store->apply.revision);
+        enter_epoch(&builder->state, request->random);
+    } else {
+        *ret_error = SR_API_ERASURE_INVALID;
+    }
+    return *ret_error == SR_API_NONE ? install(builder, change->hash, err) : SR_OK;
 }
 
 int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,

@@ -46,6 +46,13 @@ void sr_erasure_holders_of(const Strongroom__Membership *members,
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err);
+/* For a takeover, on a store without threads: erases the subject @id at once, because another
+ * cluster has done so. request->subject is its prefix. It is empty if the store has no record of
+ * the subject, which must then have a key; only that is destroyed. Fails only if the store fails.
+ */
+int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                      Strongroom__ErasureErase *request, uint64_t wall_ms,
+                      enum sr_api_error *ret_error, struct sr_err *err);
 /* Apply thread: after a change of the membership, record removed members as former key holders.
  * Unless it is 0, the cluster @abandoned_id may have key holders and cancellations that this one
  * lacks: it becomes a former key holder, and the grace periods restart. Fails only if the store

@@ -258,18 +258,6 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
     return status == SR_AGAIN || status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-static int flush_if_full(struct sr_store *store, struct sr_err *err)
-{
-    sr_store_publish(store, store->apply.applied_index);
-    if (!sr_store_freeze(store, false)) {
-        return SR_OK;
-    }
-    sr_store_refresh(store);
-    return sr_store_has_space(store)
-               ? sr_store_flush(store, err)
-               : sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
-}
-
 int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
                        bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err)
 {
@@ -286,7 +274,8 @@ int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
             return sr_err_set(err, SR_CLOSED, "canceled");
         }
         status = run_step(editor, NULL, SR_INDEX_STEP_COST, err);
-        SR_TRY(status == SR_AGAIN || status == SR_NOT_FOUND ? flush_if_full(store, err) : status);
+        SR_TRY(status == SR_AGAIN || status == SR_NOT_FOUND ? sr_store_flush_if_full(store, err)
+                                                            : status);
     }
     if (editor->has_failure && !is_restore) {
         return sr_err_set(err, SR_CORRUPT, "the records violate an index");

@@ -24,6 +24,7 @@
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/policy_effects.h"
+#include "storage/state/policy/revocations.h"
 
 /* In PolicyChangeResponse. BackupAdoptResponse and IndexChangeResponse have the same pending_id. */
 enum {
@@ -401,56 +402,20 @@ static int apply_elapse(struct step *step, uint64_t elapsed_ms)
     return SR_OK;
 }
 
-/* Removes the oldest of the @count @ids of the CA that has the most, until SR_REVOKED_MAX remain.
- * So a busy CA does not displace the revocations of another. */
-static void forget_revocations(uint64_t *ids, size_t count)
-{
-    SR_AUTO_PTR(sr_free) uint16_t *counts = sr_calloc(UINT16_MAX + 1, sizeof(*counts));
-    for (size_t i = 0; i < count; i++) {
-        counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT]++;
-    }
-    for (; count > SR_REVOKED_MAX; count--) {
-        size_t oldest = 0;
-        for (size_t i = 1; i < count; i++) {
-            if (counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT] >
-                counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]) {
-                oldest = i;
-            }
-        }
-        counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]--;
-        memmove(ids + oldest, ids + oldest + 1, (count - oldest - 1) * sizeof(*ids));
-    }
-}
-
 /* A revocation never waits: the CA has signed it. */
 static void apply_revocations(struct step *step, const Strongroom__V1__Revocations *request)
 {
-    size_t old_count = step->next.n_revoked;
-    size_t count = old_count;
     if (request->n_ids > SR_REVOKED_PER_COMMAND_MAX || step->command->user != NULL) {
         step->error = SR_API_POLICY_INVALID;
         return;
     }
-    uint64_t *ids = step->revoked = sr_calloc(old_count + request->n_ids + 1, sizeof(*ids));
-    for (size_t i = 0; i < old_count; i++) {
-        ids[i] = step->next.revoked[i];
-    }
-    for (size_t i = 0; i < request->n_ids; i++) {
-        size_t at = 0;
-        while (at < count && ids[at] != request->ids[i]) {
-            at++;
-        }
-        ids[at] = request->ids[i];
-        count += at == count;
-    }
-    size_t forgotten = count > SR_REVOKED_MAX ? count - SR_REVOKED_MAX : 0;
-    forget_revocations(ids, count);
-    step->next.revoked = ids;
-    step->next.n_revoked = count - forgotten;
+    struct sr_revocations_added added =
+        sr_revocations_add(&step->next, request->ids, request->n_ids);
+    step->revoked = step->next.revoked;
     struct sr_audit_description *description = name_entry(step, "policy.revoke");
-    sr_audit_detail(description, "added", "%zu", count - old_count);
-    sr_audit_detail(description, "forgotten", "%zu", forgotten);
-    step->store->apply_context->audit.skip_entry = count == old_count;
+    sr_audit_detail(description, "added", "%zu", added.count);
+    sr_audit_detail(description, "forgotten", "%zu", added.forgotten);
+    step->store->apply_context->audit.skip_entry = added.count == 0;
 }
 
 static void report_dictionary(struct step *step, const char *operation, const char *name,

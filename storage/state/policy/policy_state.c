@@ -11,6 +11,7 @@
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/control/stamp.h"
 #include "storage/state/index/extract.h"
 
 enum { CACHED_VERSION };
@@ -58,26 +59,6 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "policy: malformed");
 }
 
-void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
-{
-    SR_SHARED const Strongroom__V1__PolicyState *old =
-        sr_shared_unpack(&strongroom__v1__policy_state__descriptor, packed);
-    Strongroom__V1__PolicyState next = STRONGROOM__V1__POLICY_STATE__INIT;
-    next.epoch = 1;
-    if (old != NULL) {
-        next.revoked = old->revoked;
-        next.n_revoked = old->n_revoked;
-        next.indexes = old->indexes;
-        next.n_indexes = old->n_indexes;
-        next.retained = old->retained;
-        next.n_retained = old->n_retained;
-        next.holds = old->holds;
-        next.n_holds = old->n_holds;
-    }
-    sr_buf_clear(out);
-    sr_message_append(out, &next.base);
-}
-
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
                             struct sr_err *err)
 {
@@ -90,8 +71,22 @@ int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState 
         sr_system_record_unref(record);
         return status;
     }
+    SR_SHARED const Strongroom__V1__PolicyState *before =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    sr_control_stamp_policy(store, before, record->message);
     return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_POLICY, record,
                                     err);
+}
+
+int sr_policy_state_drop_settings(struct sr_store *store, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    next.version = next.cluster_id = 0;
+    next.n_settings = next.n_pending = 0;
+    (void)sr_apply_context_of(store);
+    return sr_policy_state_install(store, next, err);
 }
 
 const Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)

@@ -34,19 +34,19 @@ uint64_t sr_store_policy_version(struct sr_store *store);
 void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store);
 /* Whether @state is missing, or belongs to the cluster from which this one was created. */
 bool sr_policy_needs_init(const struct sr_store *store, const Strongroom__V1__PolicyState *state);
-/* Replaces @out with a state that has only the revocations, retained patterns, and holds of the
- * state @packed, which may be empty or borrow from @out. A cluster that starts from it takes its
- * initial policy. */
-void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out);
 
 /* ---- Apply thread ---- */
 
 /* See struct sr_system_record_type. */
 int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
                           struct sr_err *err);
-/* Makes @next, with the next epoch, the current state. Fails only if the store fails. */
+/* Makes @next, with the next epoch, the current state, and stamps the control rows in which it
+ * differs. Fails only if the store fails. */
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
                             struct sr_err *err);
+/* Removes the settings and the pending actions, so that a new cluster takes its initial policy.
+ * Revocations, indexes, retained patterns, and holds stay. Fails only if the store fails. */
+int sr_policy_state_drop_settings(struct sr_store *store, struct sr_err *err);
 /* Returns the policy at this point of the log, or NULL if there is none. It is valid until a call
  * after the next version is installed. */
 const struct sr_policy *sr_policy_current(struct sr_store *store);

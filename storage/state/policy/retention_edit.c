@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/log.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
@@ -172,89 +171,29 @@ static void cover_point(Strongroom__V1__PolicyState *later,
     }
 }
 
-static void add_later_holds(Strongroom__V1__PolicyState *state,
-                            const Strongroom__V1__PolicyState *later)
-{
-    size_t omitted = 0;
-    for (size_t i = 0; i < later->n_holds; i++) {
-        if (sr_hold_of(state, sr_bytes_from(later->holds[i]->subject)) == NULL) {
-            omitted += !insert_hold(state, later->holds[i]);
-        }
-    }
-    if (omitted > 0) {
-        sr_log(SR_LOG_WARN, "restore",
-               "some later legal holds do not fit; the audit log lists them", "omitted=%zu",
-               omitted);
-    }
-}
-
-/* Merges both lists at the end of @ids, which has SR_REVOKED_MAX elements. If they do not fit, the
- * oldest of @state are forgotten. */
-static void add_later_revocations(Strongroom__V1__PolicyState *state,
-                                  const Strongroom__V1__PolicyState *later, uint64_t *ids)
-{
-    size_t first = SR_REVOKED_MAX;
-    for (size_t i = later->n_revoked; first > 0 && i > 0; i--) {
-        ids[--first] = later->revoked[i - 1];
-    }
-    for (size_t i = state->n_revoked; first > 0 && i > 0; i--) {
-        size_t at = 0;
-        while (at < later->n_revoked && later->revoked[at] != state->revoked[i - 1]) {
-            at++;
-        }
-        if (at == later->n_revoked) {
-            ids[--first] = state->revoked[i - 1];
-        }
-    }
-    state->revoked = ids + first;
-    state->n_revoked = SR_REVOKED_MAX - first;
-}
-
-/* An action that @later lacks may have been canceled. */
-static void drop_ended_actions(Strongroom__V1__PolicyState *state,
-                               const Strongroom__V1__PolicyState *later,
-                               Strongroom__V1__PendingAction **list)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < later->n_pending && kept < SR_PENDING_ACTIONS_MAX; i++) {
-        list[kept] = later->pending[i];
-        kept += later->pending[i]->id <= state->last_id;
-    }
-    state->pending = list;
-    state->n_pending = kept;
-}
-
-struct sr_bytes sr_retention_restore(struct sr_bytes newest, struct sr_bytes point,
-                                     bool keeps_point, int64_t compact_revision, struct sr_buf *out)
+struct sr_bytes sr_retention_restore(struct sr_bytes later, struct sr_bytes point,
+                                     int64_t compact_revision, struct sr_buf *out)
 {
     SR_SHARED const Strongroom__V1__PolicyState *unpacked =
-        sr_shared_unpack(&strongroom__v1__policy_state__descriptor, newest);
+        sr_shared_unpack(&strongroom__v1__policy_state__descriptor, later);
     SR_SHARED const Strongroom__V1__PolicyState *earlier =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor, point);
-    if (newest.size == 0 || (keeps_point && point.size == 0)) {
+    if (later.size == 0) {
         return point;
     }
     if (unpacked == NULL || earlier == NULL) {
-        return keeps_point ? point : newest;
+        return later; /* installing it reports the corruption */
     }
-    SR_SHARED Strongroom__V1__PolicyState *later = sr_shared_copy(&unpacked->base);
-    cover_point(later, earlier, compact_revision);
+    SR_SHARED Strongroom__V1__PolicyState *covering = sr_shared_copy(&unpacked->base);
+    cover_point(covering, earlier, compact_revision);
 
     SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
-    Strongroom__V1__PendingAction *pending[SR_PENDING_ACTIONS_MAX];
-    Strongroom__V1__PolicyState state = keeps_point ? *earlier : *later;
-    const Strongroom__V1__PolicyState *other = keeps_point ? later : earlier;
-    copy_lists(&edit, &state, (struct sr_bytes){0}, other->n_retained + other->n_holds);
-    for (size_t i = 0; i < other->n_retained; i++) {
-        if (find_pattern(&state, other->retained[i]->keys) == NULL) {
-            state.retained[state.n_retained++] = other->retained[i];
+    Strongroom__V1__PolicyState state = *covering;
+    copy_lists(&edit, &state, (struct sr_bytes){0}, earlier->n_retained);
+    for (size_t i = 0; i < earlier->n_retained; i++) {
+        if (find_pattern(&state, earlier->retained[i]->keys) == NULL) {
+            state.retained[state.n_retained++] = earlier->retained[i];
         }
-    }
-    SR_AUTO_PTR(sr_free) uint64_t *revoked = sr_calloc(SR_REVOKED_MAX, sizeof(*revoked));
-    if (keeps_point) {
-        add_later_revocations(&state, later, revoked);
-        add_later_holds(&state, later);
-        drop_ended_actions(&state, later, pending);
     }
     sr_buf_clear(out);
     return sr_message_append(out, &state.base);

@@ -35,12 +35,10 @@ void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__Policy
 /* Whether @state has space for the patterns of @to. */
 bool sr_retention_fits(const Strongroom__V1__PolicyState *state, const struct sr_policy *to);
 
-/* Merges the packed state @newest, which may be empty, with that of a restored @point. The result
- * is @newest with the patterns of both, or with @keeps_point, @point with the patterns, holds, and
- * revocations of both. They cover the restored history. Returns one of the two, or the content of
- * @out, from which both may borrow. */
-struct sr_bytes sr_retention_restore(struct sr_bytes newest, struct sr_bytes point,
-                                     bool keeps_point, int64_t compact_revision,
-                                     struct sr_buf *out);
+/* For a restore that stops within an archive: returns the archive's packed state @later, which may
+ * be empty, so that it retains all history that the state at the restored @point did. The result is
+ * one of the two, or the content of @out, from which both may borrow. */
+struct sr_bytes sr_retention_restore(struct sr_bytes later, struct sr_bytes point,
+                                     int64_t compact_revision, struct sr_buf *out);
 
 #endif

@@ -77,4 +77,22 @@ static inline Strongroom__Command *policy_elapse(uint64_t elapsed_ms)
     return command;
 }
 
+static inline Strongroom__Command *place_hold(const char *subject)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_HOLD);
+    command->policy->hold = commands_alloc(sizeof(*command->policy->hold));
+    strongroom__v1__hold_request__init(command->policy->hold);
+    command->policy->hold->subject = data_of(subject);
+    command->policy->hold->reason = command->actor;
+    return command;
+}
+
+static inline Strongroom__Command *release_hold(const char *subject)
+{
+    Strongroom__Command *command = place_hold(subject);
+    command->policy->change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD;
+    return command;
+}
+
 #endif

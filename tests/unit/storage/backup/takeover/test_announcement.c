@@ -44,7 +44,9 @@ static Strongroom__SignedGeneration *sign(const Strongroom__Generation *generati
 {
     const struct sr_recovery_private *key = world->recovery;
     Strongroom__SignedGeneration *result = NULL;
-    fixture_ok(sr_generation_sign(generation, &key, 1, &result, &failure), &failure);
+    fixture_ok(
+        sr_generation_sign(generation, key->public_half.signing_key, &key, 1, &result, &failure),
+        &failure);
     return result;
 }
 

@@ -24,24 +24,6 @@
 static struct sr_err failure;
 #define OK(call) fixture_ok(call, &failure)
 
-static Strongroom__Command *hold(const char *subject)
-{
-    Strongroom__Command *command =
-        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_HOLD);
-    command->policy->hold = commands_alloc(sizeof(*command->policy->hold));
-    strongroom__v1__hold_request__init(command->policy->hold);
-    command->policy->hold->subject = data_of(subject);
-    command->policy->hold->reason = command->actor;
-    return command;
-}
-
-static Strongroom__Command *release(const char *subject)
-{
-    Strongroom__Command *command = hold(subject);
-    command->policy->change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD;
-    return command;
-}
-
 static Strongroom__Command *purge(const char *key)
 {
     Strongroom__Command *command =
@@ -204,7 +186,7 @@ static void random_step(struct model *model)
             model->records[i].erased = model->revision;
         }
     } else if (kind < 59) {
-        assert_true(apply_both(model, is_held ? release(subject) : hold(subject)));
+        assert_true(apply_both(model, is_held ? release_hold(subject) : place_hold(subject)));
         model->holds[key / 2] = is_held ? SR_NOT_RETAINED : retained_from(model, key);
     } else {
         bool adds = model->rule == SR_NOT_RETAINED;
@@ -302,7 +284,7 @@ static void compaction_passes_retained_versions_once_and_purges_them_in_batches(
     applied(fixture, policy_init(AT_ONCE PEOPLE));
     write_versions(fixture, "p/1/a", 3000);
     applied(fixture, del(delete_request("p/1/a", "")));
-    applied(fixture, hold("p/1/"));
+    applied(fixture, place_hold("p/1/"));
     compact_all(fixture);
     int64_t passed = sr_store_compacted_to(fixture->store);
 
@@ -310,7 +292,7 @@ static void compaction_passes_retained_versions_once_and_purges_them_in_batches(
     OK(sr_sweep_scan(&sweep, fixture->store, &failure));
     assert_int_equal(sweep.seen[0], 1); /* so the subject keeps its key */
 
-    applied(fixture, release("p/1/"));
+    applied(fixture, release_hold("p/1/"));
     applied(fixture, erase("p/1/"));
     applied(fixture, compact(sr_store_revision(fixture->store)));
     assert_int_equal(snapshot_of(fixture).versions, 1);
@@ -332,7 +314,7 @@ static void a_changed_pattern_keeps_the_history_that_is_still_covered(void **sta
     assert_int_equal(count_at(*state, "p/1/", "p/10", 2), -1);
     const Strongroom__Command *steps[] = {
         policy_apply("ada", AT_ONCE PEOPLE), policy_apply("ada", AT_ONCE RULE("*/1/a", "1d")),
-        hold("p/1/"), policy_apply("ada", AT_ONCE), release("p/1/")};
+        place_hold("p/1/"), policy_apply("ada", AT_ONCE), release_hold("p/1/")};
     for (size_t i = 0; i < 5; i++) {
         applied(*state, steps[i]);
         compact_all(*state);
@@ -347,14 +329,14 @@ static void a_hold_stops_what_is_pending_and_its_release_waits(void **state)
     write_versions(*state, "p/1/a", 2);
     applied(*state, purge("p/1/a"));
     applied(*state, hide("p/1/"));
-    applied(*state, hold("p/1/"));
+    applied(*state, place_hold("p/1/"));
     apply_fails(*state, policy_decide("bob", 1, true), SR_API_SUBJECT_HELD);
-    applied(*state, release("p/1/"));
-    applied(*state, hold("p/1/"));
+    applied(*state, release_hold("p/1/"));
+    applied(*state, place_hold("p/1/"));
     apply_fails(*state, policy_decide("bob", 2, true), SR_API_ACTION_NOT_PENDING);
     applied(*state, policy_elapse(0));
     applied(*state, policy_elapse(5000));
-    applied(*state, release("p/1/"));
+    applied(*state, release_hold("p/1/"));
     apply_fails(*state, policy_decide("ada", 3, true), SR_API_SECOND_APPROVER);
     apply_fails(*state, hide("p/1/"), SR_API_SUBJECT_HELD);
     apply_fails(*state, destroy("p/1/"), SR_API_SUBJECT_HELD);
@@ -378,10 +360,10 @@ static void a_release_does_not_hide_a_compaction_from_incremental_backups(void *
     struct fixture *fixture = *state;
     struct sr_incremental_reader *reader = NULL;
     applied(fixture, policy_init(AT_ONCE));
-    struct sr_incremental_bounds bounds = {.since = applied(fixture, hold("p/1/"))};
+    struct sr_incremental_bounds bounds = {.since = applied(fixture, place_hold("p/1/"))};
     write_versions(fixture, "lock", 3);
     compact_all(fixture);
-    applied(fixture, release("p/1/"));
+    applied(fixture, release_hold("p/1/"));
     assert_int_equal(snapshot_of(fixture).versions, 2);
     fixture_reopen(fixture);
     assert_int_equal(sr_incremental_reader_open(fixture->store, bounds, &reader, &failure),
@@ -442,12 +424,12 @@ static void holds_are_validated_and_bounded(void **state)
 {
     char subject[SR_HOLD_NAME_BYTES_MAX];
     applied(*state, policy_init(AT_ONCE));
-    apply_fails(*state, hold("p/1"), SR_API_NOT_A_SUBJECT);
-    apply_fails(*state, hold("p/*/"), SR_API_HOLD_NAME);
-    apply_fails(*state, release("p/1/"), SR_API_SUBJECT_NOT_HELD);
+    apply_fails(*state, place_hold("p/1"), SR_API_NOT_A_SUBJECT);
+    apply_fails(*state, place_hold("p/*/"), SR_API_HOLD_NAME);
+    apply_fails(*state, release_hold("p/1/"), SR_API_SUBJECT_NOT_HELD);
     for (int i = 0; i <= 65; i++) {
         (void)snprintf(subject, sizeof(subject), "p/%03990d/", i);
-        assert_int_equal(apply(*state, hold(subject))->error,
+        assert_int_equal(apply(*state, place_hold(subject))->error,
                          i < 65 ? SR_API_NONE : SR_API_TOO_MANY_HOLDS);
     }
 }
@@ -492,7 +474,7 @@ static void a_subject_is_due_after_its_last_put_or_delete(void **state)
         (void)snprintf(key, sizeof(key), "p/7/%05d", i);
         write_versions(fixture, key, 1);
     }
-    applied(fixture, hold("p/1/"));
+    applied(fixture, place_hold("p/1/"));
     Strongroom__Command *listed = erase("p/3/");
     listed->erasure->erase->unchanged_since = applied(fixture, erase("p/2/"));
     leader_now_ms = 1500;

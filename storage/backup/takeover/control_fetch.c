@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Plans a restore of the source's newest state, and reads only the control rows of its archives.
+ */
+#include "storage/backup/takeover/control_fetch.h"
+
+#include <string.h>
+
+#include "storage/backup/restore/archive_start.h"
+#include "storage/backup/signers.h"
+
+/* Only a full backup counts. A plan trusts all of its signer's own manifests, and that of the
+ * newest full backup could be a retired key that a removed member still has. */
+static bool is_trusted(const struct sr_control_source *source, const struct sr_plan *plan)
+{
+    for (size_t i = 0; i < plan->full_count; i++) {
+        for (size_t k = 0; k < 2; k++) {
+            const uint8_t *key = source->signers[k];
+            if (key != NULL && (memcmp(plan->full[i]->public_key, key, SR_SIGNING_BYTES) == 0 ||
+                                sr_signers_include(plan->full[i], key))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Keeps the first failure that matters in @failure. */
+static void read_archive(const struct sr_control_source *source, const struct sr_manifest *manifest,
+                         struct sr_buf *out, struct sr_err *failure)
+{
+    struct sr_err err = {0};
+    if (manifest->body->control_rows > 0 && manifest->body->index > source->skipped_index &&
+        sr_archive_read_control_rows(manifest, source->targets.list[0], source->keyrings,
+                                     source->keyring_count, out, &err) != SR_OK &&
+        manifest->body->index > source->reached_index && failure->status == SR_OK) {
+        *failure = err;
+    }
+}
+
+/* Incremental backups after a gap are of no use for records, but their rows are. */
+static void read_plan(const struct sr_control_source *source, const struct sr_plan *plan,
+                      struct sr_buf *out, struct sr_err *failure)
+{
+    const struct sr_manifest *base = sr_plan_base(plan);
+    read_archive(source, base, out, failure);
+    for (size_t i = 0; i < plan->incremental_count; i++) {
+        if (plan->incrementals[i]->body->index > base->body->index) {
+            read_archive(source, plan->incrementals[i], out, failure);
+        }
+    }
+}
+
+/* Whether the names at the target show a backup of the cluster, which may be unusable. */
+static bool has_backups(const struct sr_plan *plan, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == cluster_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out, struct sr_err *err)
+{
+    struct sr_restore_options options = {.cluster_id = source->cluster_id,
+                                         .signed_by = source->signed_by};
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    struct sr_err failure = {0};
+    int status = sr_plan_create_parallel(source->targets, &options, &plan, &failure);
+    if (status == SR_NOT_FOUND && !has_backups(plan, source->cluster_id)) {
+        return SR_OK;
+    }
+    if (status == SR_OK) {
+        failure = (struct sr_err){0};
+    } else { /* some backups are corrupt or missing, so read the others */
+        options.salvage = true;
+        sr_plan_free(plan);
+        status = sr_plan_create_parallel(source->targets, &options, &plan, &(struct sr_err){0});
+    }
+    if (status == SR_OK && is_trusted(source, plan)) {
+        read_plan(source, plan, out, &failure);
+    } else if (status == SR_OK) {
+        (void)sr_err_set(&failure, SR_REJECTED,
+                         "nothing shows that their signer %s belongs to this store",
+                         plan->fingerprint);
+    }
+    bool is_later = status != SR_OK || plan->rejected + plan->unreadable > 0 ||
+                    plan->newest->body->index > source->reached_index;
+    if (failure.status == SR_OK || !is_later) {
+        return SR_OK;
+    }
+    return sr_err_set(err, failure.status, "%s", failure.text);
+}

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Queues control rows in the memtable, writes them with its flush, and reads them back.
+ */
+#include "storage/mvcc/control/control_table.h"
+
+#include <string.h>
+
+#include "base/siphash.h"
+
+#define HEAD_NAME      "control"
+#define HEAD_BYTES     16
+#define KEY_BYTES      16
+#define REVISION_BYTES 8
+
+/* ---- Apply thread ---- */
+
+void sr_control_put(struct sr_store *store, const struct sr_control_row *row)
+{
+    struct sr_control_head *head = &store->apply.control;
+    sr_control_row_pack(row, &store->active->control_rows);
+    head->changes++;
+    head->revision = row->revision > head->revision ? row->revision : head->revision;
+}
+
+int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct sr_err *err)
+{
+    struct sr_control_row row;
+    while (sr_control_row_read(reader, &row)) {
+        sr_control_put(store, &row);
+    }
+    return reader->failed ? sr_err_set(err, SR_CORRUPT, "truncated control row") : SR_OK;
+}
+
+uint64_t sr_store_control_changes(const struct sr_store *store)
+{
+    pthread_mutex_lock(&store->self->mutex);
+    uint64_t changes = store->published.control.changes;
+    pthread_mutex_unlock(&store->self->mutex);
+    return changes;
+}
+
+/* ---- Writing ---- */
+
+/* An ID is a plain hash of a name, so as a key it would confirm a guess of a user or a person to
+ * anyone who has the disk. */
+static void derive_key(const struct sr_lmdb *lmdb, const uint8_t id[SR_CONTROL_ID_BYTES],
+                       uint8_t out[KEY_BYTES])
+{
+    uint8_t input[1 + SR_CONTROL_ID_BYTES];
+    memcpy(input + 1, id, SR_CONTROL_ID_BYTES);
+    for (size_t half = 0; half < 2; half++) {
+        input[0] = (uint8_t)half;
+        sr_put_u64(out + 8 * half,
+                   sr_siphash(lmdb->digests.key, (struct sr_bytes){input, sizeof(input)}));
+    }
+}
+
+static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_control_row *row,
+                     struct sr_bytes packed, struct sr_buf *value, struct sr_err *err)
+{
+    uint8_t aad[KEY_BYTES + REVISION_BYTES];
+    derive_key(lmdb, row->id, aad);
+    sr_put_u64(aad + KEY_BYTES, (uint64_t)row->revision);
+    sr_buf_clear(value);
+    sr_buf_append_u64(value, (uint64_t)row->revision);
+    SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_CONTROL, (struct sr_bytes){aad, sizeof(aad)},
+                            packed, value, err));
+    int code = sr_table_digest_put(&lmdb->digests, SR_DIGEST_CONTROL, txn, lmdb->control,
+                                   (MDB_val){KEY_BYTES, aad}, (MDB_val){value->size, value->data});
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a control row", err);
+}
+
+int sr_control_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
+                     struct sr_err *err)
+{
+    const struct sr_buf *rows = &memtable->control_rows;
+    struct sr_reader reader = sr_reader_of(rows->data, rows->size);
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    struct sr_control_row row;
+    for (size_t start = 0; sr_control_row_read(&reader, &row); start = reader.offset) {
+        struct sr_bytes packed = {rows->data + start, reader.offset - start};
+        SR_TRY(write_row(&store->lmdb, txn, &row, packed, &value, err));
+    }
+    const struct sr_control_head *head = &memtable->state.control;
+    if (head->changes == store->durable.control.changes &&
+        head->revision == store->durable.control.revision) {
+        return SR_OK;
+    }
+    uint8_t packed[HEAD_BYTES];
+    sr_put_u64(packed, head->changes);
+    sr_put_u64(packed + 8, (uint64_t)head->revision);
+    return sr_meta_put_encrypted(&store->lmdb, txn, HEAD_NAME,
+                                 (struct sr_bytes){packed, sizeof(packed)}, err);
+}
+
+/* ---- Reading ---- */
+
+int sr_control_head_load(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_control_head *ret,
+                         struct sr_err *err)
+{
+    uint8_t packed[HEAD_BYTES];
+    size_t size = 0;
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, HEAD_NAME, &size, err);
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
+    }
+    SR_TRY(status);
+    SR_TRY(sr_meta_get_decrypted(decryptor, txn, HEAD_NAME, packed, sizeof(packed), err));
+    *ret = (struct sr_control_head){sr_get_u64(packed), (int64_t)sr_get_u64(packed + 8)};
+    return SR_OK;
+}
+
+int sr_control_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes key,
+                       struct sr_bytes value, struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t aad[KEY_BYTES + REVISION_BYTES];
+    if (key.size != KEY_BYTES || value.size <= REVISION_BYTES + SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "control: invalid size");
+    }
+    memcpy(aad, key.data, KEY_BYTES);
+    memcpy(aad + KEY_BYTES, value.data, REVISION_BYTES);
+    struct sr_bytes encrypted = {value.data + REVISION_BYTES, value.size - REVISION_BYTES};
+    SR_TRY_PREFIX(sr_value_decrypt(decryptor, txn, SR_DOMAIN_CONTROL,
+                                   (struct sr_bytes){aad, sizeof(aad)}, encrypted,
+                                   sr_buf_extend(out, encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES),
+                                   err),
+                  err, "control");
+    return SR_OK;
+}
+
+int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    MDB_val key = {0};
+    MDB_val value = {0};
+    int code = mdb_cursor_open(view->txn, view->store->lmdb.control, &cursor);
+    while (code == 0 && (code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
+        /* An incremental backup needs few rows, and the others are not worth decrypting. The scrub
+         * authenticates their revisions. */
+        if (since <= 0 || value.mv_size < REVISION_BYTES ||
+            (int64_t)sr_get_u64(value.mv_data) >= since) {
+            SR_TRY(sr_control_decrypt(&view->decryptor, view->txn,
+                                      (struct sr_bytes){key.mv_data, key.mv_size},
+                                      (struct sr_bytes){value.mv_data, value.mv_size}, out, err));
+        }
+    }
+    if (code != MDB_NOTFOUND) {
+        return sr_lmdb_failed(code, "read the control rows", err);
+    }
+    /* The order of the keys differs between members, and their snapshots must not. */
+    sr_control_merge(out);
+    return SR_OK;
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Packs and merges control rows. Integers are big-endian:
+ *
+ *    ID 17, stamp: four u64; revision u64, time u64, size u16 and author, size u32 and value
+ */
+#include "storage/mvcc/control/rows.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+
+/* ---- Order ---- */
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+int sr_control_stamp_compare(struct sr_control_stamp a, struct sr_control_stamp b)
+{
+    int order = compare_numbers(a.generation, b.generation);
+    order = order != 0 ? order : compare_numbers(a.start_ms, b.start_ms);
+    order = order != 0 ? order : compare_numbers(a.cluster_id, b.cluster_id);
+    return order != 0 ? order : compare_numbers(a.index, b.index);
+}
+
+/* Orders two rows with one ID; the greater one wins. A cluster whose disks were rolled back reuses
+ * log indexes, so different rows can have one stamp. Their contents then decide, or the result of a
+ * merge would depend on the order of its sources. The lower value wins, which favors a tombstone.
+ */
+static int compare_versions(const struct sr_control_row *a, const struct sr_control_row *b)
+{
+    int order = sr_control_stamp_compare(a->stamp, b->stamp);
+    order = order != 0 ? order : sr_bytes_compare(b->value, a->value);
+    order = order != 0 ? order : compare_numbers(a->time_ms, b->time_ms);
+    return order != 0 ? order : sr_bytes_compare(a->author, b->author);
+}
+
+static int compare_ids(const struct sr_control_row *a, const struct sr_control_row *b)
+{
+    return memcmp(a->id, b->id, SR_CONTROL_ID_BYTES);
+}
+
+/* Sorts by ID, with the winner of each ID first. */
+static int compare_for_merge(const void *a, const void *b)
+{
+    int order = compare_ids(a, b);
+    return order != 0 ? order : compare_versions(b, a);
+}
+
+/* ---- Lists ---- */
+
+void sr_control_row_pack(const struct sr_control_row *row, struct sr_buf *out)
+{
+    sr_check(row->author.size <= UINT16_MAX && row->value.size <= UINT32_MAX);
+    sr_buf_append(out, row->id, sizeof(row->id));
+    sr_buf_append_u64(out, row->stamp.generation);
+    sr_buf_append_u64(out, row->stamp.start_ms);
+    sr_buf_append_u64(out, row->stamp.cluster_id);
+    sr_buf_append_u64(out, row->stamp.index);
+    sr_buf_append_u64(out, (uint64_t)row->revision);
+    sr_buf_append_u64(out, row->time_ms);
+    sr_buf_append_u16(out, (uint16_t)row->author.size);
+    sr_buf_append(out, row->author.data, row->author.size);
+    sr_buf_append_u32(out, (uint32_t)row->value.size);
+    sr_buf_append(out, row->value.data, row->value.size);
+}
+
+bool sr_control_row_read(struct sr_reader *reader, struct sr_control_row *ret)
+{
+    if (reader->failed || sr_reader_left(reader) == 0) {
+        return false;
+    }
+    sr_read_copy(reader, ret->id, sizeof(ret->id));
+    ret->stamp.generation = sr_read_u64(reader);
+    ret->stamp.start_ms = sr_read_u64(reader);
+    ret->stamp.cluster_id = sr_read_u64(reader);
+    ret->stamp.index = sr_read_u64(reader);
+    ret->revision = (int64_t)sr_read_u64(reader);
+    ret->time_ms = sr_read_u64(reader);
+    ret->author = sr_read_bytes(reader, sr_read_u16(reader));
+    ret->value = sr_read_bytes(reader, sr_read_u32(reader));
+    return !reader->failed;
+}
+
+size_t sr_control_fill(struct sr_bytes list, size_t bytes_max)
+{
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    struct sr_control_row row;
+    size_t size = 0;
+    while (sr_control_row_read(&reader, &row) && (size == 0 || reader.offset <= bytes_max)) {
+        size = reader.offset;
+    }
+    return size;
+}
+
+struct sr_control_index sr_control_index_of(struct sr_bytes list)
+{
+    struct sr_control_index index = {0};
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    struct sr_control_row row;
+    while (sr_control_row_read(&reader, &row)) {
+        index.count++;
+    }
+    sr_check(!reader.failed);
+    index.rows = sr_calloc(index.count + 1, sizeof(*index.rows));
+    reader = sr_reader_of(list.data, list.size);
+    for (size_t i = 0; i < index.count; i++) {
+        sr_check(sr_control_row_read(&reader, &index.rows[i]));
+    }
+    return index;
+}
+
+void sr_control_index_close(struct sr_control_index *index)
+{
+    sr_free(index->rows);
+    *index = (struct sr_control_index){0};
+}
+
+static int compare_with_id(const void *id, const void *row)
+{
+    return memcmp(id, ((const struct sr_control_row *)row)->id, SR_CONTROL_ID_BYTES);
+}
+
+const struct sr_control_row *sr_control_index_find(const struct sr_control_index *index,
+                                                   const uint8_t id[SR_CONTROL_ID_BYTES])
+{
+    return index->count == 0
+               ? NULL
+               : bsearch(id, index->rows, index->count, sizeof(*index->rows), compare_with_id);
+}
+
+/* ---- The merge ---- */
+
+void sr_control_merge(struct sr_buf *list)
+{
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index all = sr_control_index_of(sr_buf_bytes(list));
+    struct sr_buf merged = {0};
+    sr_buf_reserve(&merged, list->size);
+    qsort(all.rows, all.count, sizeof(*all.rows), compare_for_merge);
+    for (size_t i = 0; i < all.count; i++) {
+        if (i == 0 || compare_ids(&all.rows[i - 1], &all.rows[i]) != 0) {
+            sr_control_row_pack(&all.rows[i], &merged);
+        }
+    }
+    sr_buf_wipe(list);
+    *list = merged;
+}
+
+void sr_control_newer(struct sr_bytes own, struct sr_bytes other, struct sr_buf *out)
+{
+    struct sr_reader own_reader = sr_reader_of(own.data, own.size);
+    struct sr_reader other_reader = sr_reader_of(other.data, other.size);
+    struct sr_control_row known;
+    struct sr_control_row candidate;
+    bool has_known = sr_control_row_read(&own_reader, &known);
+    while (sr_control_row_read(&other_reader, &candidate)) {
+        while (has_known && compare_ids(&known, &candidate) < 0) {
+            has_known = sr_control_row_read(&own_reader, &known);
+        }
+        if (!has_known || compare_ids(&known, &candidate) != 0 ||
+            compare_versions(&candidate, &known) > 0) {
+            sr_control_row_pack(&candidate, out);
+        }
+    }
+}

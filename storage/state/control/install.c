@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs the steps of an install, stores its rows, and records them in the audit log.
+ */
+#include <inttypes.h>
+
+#include "base/hex.h"
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/control/install_internal.h"
+
+/* Bounds the memtable, which nothing else flushes. */
+#define ROWS_PER_FLUSH 20000
+
+int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
+                            const struct sr_audit_origin *origin, struct sr_control_install **ret,
+                            struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_control_install_close)
+    struct sr_control_install *install = sr_zalloc(sizeof(*install));
+    install->origin = origin;
+    sr_arena_init(&install->arena, SR_APPLY_UNPACK_BYTES_MAX);
+    if (rows.size > 0) {
+        SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+        SR_TRY(sr_view_open(store, &view, err));
+        SR_TRY(sr_control_read(view, 0, &install->merged_list, err));
+        sr_control_newer(sr_buf_bytes(&install->merged_list), rows, &install->newer_list);
+        sr_buf_append(&install->merged_list, install->newer_list.data, install->newer_list.size);
+        sr_control_merge(&install->merged_list);
+    }
+    install->newer = sr_control_index_of(sr_buf_bytes(&install->newer_list));
+    install->merged = sr_control_index_of(sr_buf_bytes(&install->merged_list));
+    *ret = SR_TAKE(install);
+    return SR_OK;
+}
+
+void sr_control_install_close(struct sr_control_install *install)
+{
+    if (install != NULL) {
+        sr_control_index_close(&install->newer);
+        sr_control_index_close(&install->merged);
+        sr_buf_wipe(&install->newer_list);
+        sr_buf_wipe(&install->merged_list);
+        sr_arena_close(&install->arena);
+        sr_free(install);
+    }
+}
+
+/* The command that takes over is the author of what follows from the merge. */
+static void enter_store(struct sr_control_install *install, struct sr_store *store)
+{
+    struct sr_apply_context *context = sr_apply_context_of(store);
+    install->store = store;
+    context->author = install->origin->actor;
+    context->change_ms = install->origin->time_ms;
+    store->entry_time_ms = install->origin->time_ms;
+}
+
+/* ---- Storing and auditing ---- */
+
+static const char *kind_name(const struct sr_control_row *row)
+{
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field(&strongroom__control_value__descriptor, row->id[0]);
+    return field != NULL ? field->name : NULL;
+}
+
+/* Adds what a live row is about. A password's hash must not reach the log. */
+static void describe_value(const Strongroom__ControlValue *value,
+                           struct sr_audit_description *description)
+{
+    switch (value->kind_case) {
+    case SR_CONTROL_KIND(USER):
+        sr_audit_detail_text(description, "name", value->user->name);
+        break;
+    case SR_CONTROL_KIND(PASSWORD):
+        sr_audit_detail_text(description, "name", value->password->user);
+        break;
+    case SR_CONTROL_KIND(GRANT):
+        sr_audit_detail_text(description, "name", value->grant->user);
+        sr_audit_detail_text(description, "role", value->grant->role);
+        break;
+    case SR_CONTROL_KIND(ROLE):
+        sr_audit_detail_text(description, "role", value->role);
+        break;
+    case SR_CONTROL_KIND(PERMISSION):
+        sr_audit_detail_text(description, "role", value->permission->role);
+        sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT,
+                          sr_bytes_from(value->permission->permission->key),
+                          sr_bytes_from(value->permission->permission->range_end));
+        break;
+    case SR_CONTROL_KIND(RULE):
+        sr_audit_detail_text(description, "role", value->rule->role);
+        sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(value->rule->rule->key),
+                          sr_bytes_from(value->rule->rule->range_end));
+        break;
+    case SR_CONTROL_KIND(POLICY):
+        sr_audit_detail(description, "version", "%" PRIu64, value->policy->version);
+        break;
+    case SR_CONTROL_KIND(HOLD):
+        sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
+                                 sr_bytes_from(value->hold->subject));
+        break;
+    case SR_CONTROL_KIND(PENDING):
+        sr_audit_detail(description, "action", "%" PRIu64, value->pending->id);
+        break;
+    case SR_CONTROL_KIND(INDEX):
+        sr_audit_detail_text(description, "name", value->index->name);
+        break;
+    case SR_CONTROL_KIND(HIDDEN):
+        sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
+                                 sr_bytes_from(value->hidden->subject));
+        break;
+    default:
+        break;
+    }
+}
+
+/* The entry of the original change is in another history's log, so this one names its author. */
+static int audit_row(struct sr_control_install *install, const struct sr_control_row *row,
+                     struct sr_err *err)
+{
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf author = {0};
+    char id[2 * SR_CONTROL_ID_BYTES + 1];
+    sr_buf_append(&author, row->author.data, row->author.size);
+    sr_buf_append_u8(&author, 0);
+    sr_audit_detail(&description, row->value.size > 0 ? "sets" : "removes", "%s", kind_name(row));
+    if (row->value.size > 0) {
+        Strongroom__ControlValue *value = NULL;
+        sr_arena_reset(&install->arena);
+        SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+        describe_value(value, &description);
+    }
+    sr_audit_detail(&description, "row", "%s", sr_hex(row->id, sizeof(row->id), id));
+    sr_audit_detail_text(&description, "author", (const char *)author.data);
+    sr_audit_detail(&description, "time_ms", "%" PRIu64, row->time_ms);
+    sr_audit_detail(&description, "from_cluster", "%016" PRIx64, row->stamp.cluster_id);
+    return sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 sr_buf_bytes(&description.keys), err);
+}
+
+/* Installing has stamped the rows as this cluster's. The original stamps replace those, or a later
+ * takeover would prefer them to what their source has changed since. */
+static int store_rows(struct sr_control_install *install, struct sr_control_rows rows,
+                      struct sr_err *err)
+{
+    for (size_t i = 0; i < rows.count; i++) {
+        struct sr_control_row row = rows.list[i];
+        row.revision = install->store->apply.revision;
+        sr_control_put(install->store, &row);
+        if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
+            SR_TRY(sr_store_flush_offline(install->store, err));
+        }
+    }
+    return SR_OK;
+}
+
+static int audit_rows(struct sr_control_install *install, struct sr_err *err)
+{
+    for (size_t i = 0; i < install->newer.count; i++) {
+        SR_TRY(audit_row(install, &install->newer.rows[i], err));
+        if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
+            SR_TRY(sr_store_flush_offline(install->store, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- The steps ---- */
+
+static struct sr_control_rows newer_rows(const struct sr_control_install *install,
+                                         Strongroom__ControlValue__KindCase first,
+                                         Strongroom__ControlValue__KindCase last)
+{
+    return sr_control_rows_of(&install->newer, first, last);
+}
+
+int sr_control_install_rules(struct sr_control_install *install, struct sr_store *store,
+                             struct sr_err *err)
+{
+    if (install->newer.count == 0) {
+        return SR_OK;
+    }
+    for (size_t i = 0; i < install->newer.count; i++) {
+        if (kind_name(&install->newer.rows[i]) == NULL) {
+            return sr_err_set(err, SR_FORMAT, "this version does not know control rows of kind %u",
+                              install->newer.rows[i].id[0]);
+        }
+    }
+    enter_store(install, store);
+    SR_TRY(sr_control_install_users(install, err));
+    SR_TRY(sr_control_install_policy(install, err));
+    SR_TRY(store_rows(
+        install, newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(PENDING)),
+        err));
+    SR_TRY(sr_control_ensure_root(install, err));
+    return sr_store_flush_offline(store, err);
+}
+
+static struct sr_control_installed count_rows(const struct sr_control_install *install)
+{
+    struct sr_control_installed counts = {
+        .users = newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(RULE)).count,
+        .holds = newer_rows(install, SR_CONTROL_KIND(HOLD), SR_CONTROL_KIND(HOLD)).count,
+        .revocations =
+            newer_rows(install, SR_CONTROL_KIND(REVOCATION), SR_CONTROL_KIND(REVOCATION)).count,
+        .erasures = newer_rows(install, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE)).count,
+        .held_erasures = install->held_erasures};
+    counts.policy =
+        install->newer.count - counts.users - counts.holds - counts.revocations - counts.erasures;
+    return counts;
+}
+
+int sr_control_install_finish(struct sr_control_install *install, struct sr_store *store,
+                              struct sr_keys_point keys, struct sr_control_installed *ret,
+                              struct sr_err *err)
+{
+    *ret = (struct sr_control_installed){0};
+    if (install->newer.count == 0) {
+        return SR_OK;
+    }
+    enter_store(install, store);
+    SR_TRY(audit_rows(install, err));
+    SR_TRY(sr_control_install_subjects(install, keys, err));
+    SR_TRY(sr_control_install_indexes(install, err));
+    SR_TRY(store_rows(install,
+                      newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(ERASURE)), err));
+    SR_TRY(sr_control_show_held_subjects(install, err));
+    *ret = count_rows(install);
+    return sr_store_flush_offline(store, err);
+}

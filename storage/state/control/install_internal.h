@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the install_*.c files share. Errors are as in install.h.
+ */
+#ifndef SR_STORAGE_STATE_CONTROL_INSTALL_INTERNAL_H
+#define SR_STORAGE_STATE_CONTROL_INSTALL_INTERNAL_H
+
+#include "storage/state/apply_internal.h"
+#include "storage/state/control/install.h"
+#include "storage/state/control/values.h"
+
+struct sr_control_install {
+    struct sr_store *store; /* during a step */
+    const struct sr_audit_origin *origin;
+    struct sr_buf newer_list;
+    struct sr_buf merged_list;
+    struct sr_control_index newer;  /* the rows to install */
+    struct sr_control_index merged; /* those, and the store's own that they do not replace */
+    struct sr_arena arena;          /* for unpacked values; reset after each part */
+    uint64_t held_erasures;
+};
+
+/* Consecutive rows of an index. */
+struct sr_control_rows {
+    const struct sr_control_row *list;
+    size_t count;
+};
+
+/* Returns the rows of @index whose kinds are from @first to @last. */
+static inline struct sr_control_rows sr_control_rows_of(const struct sr_control_index *index,
+                                                        Strongroom__ControlValue__KindCase first,
+                                                        Strongroom__ControlValue__KindCase last)
+{
+    struct sr_control_rows rows = {index->rows, 0};
+    for (size_t i = 0; i < index->count && index->rows[i].id[0] <= last; i++) {
+        if (index->rows[i].id[0] < first) {
+            rows.list++;
+        } else {
+            rows.count++;
+        }
+    }
+    return rows;
+}
+
+/* Whether @row may depend on the row of @kind with @name: that exists, and has not changed since.
+ *
+ * This is the one rule for combinations that no cluster had. A grant from one cluster must not
+ * apply to a user whom another has deleted, or to a later user with the same name. Likewise, a
+ * pending action must not release a later hold. */
+static inline bool sr_control_has_parent(const struct sr_control_index *index,
+                                         const struct sr_control_row *row,
+                                         Strongroom__ControlValue__KindCase kind,
+                                         struct sr_bytes name)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(kind, name, id);
+    const struct sr_control_row *parent = sr_control_index_find(index, id);
+    return parent != NULL && parent->value.size > 0 &&
+           sr_control_stamp_compare(parent->stamp, row->stamp) <= 0;
+}
+
+/* ---- install_users.c ---- */
+
+int sr_control_install_users(struct sr_control_install *install, struct sr_err *err);
+/* Gives a store with authentication its user root, if the merge has left it without. */
+int sr_control_ensure_root(struct sr_control_install *install, struct sr_err *err);
+
+/* ---- install_policy.c ---- */
+
+/* The settings, holds, revocations, and pending actions. */
+int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err);
+int sr_control_install_indexes(struct sr_control_install *install, struct sr_err *err);
+
+/* ---- install_subjects.c ---- */
+
+int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
+                                struct sr_err *err);
+/* Cancels the pending erasures of held subjects, as placing a hold does. */
+int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err);
+
+#endif

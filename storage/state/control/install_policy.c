@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Installs the newer control rows of the policy record, one kind at a time.
+ *
+ * The settings are only stored here. The first leader applies their effects, as it does for any
+ * inherited policy, and restarts the grace periods.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "storage/state/control/install_internal.h"
+#include "storage/state/index/build.h"
+#include "storage/state/policy/retention_edit.h"
+#include "storage/state/policy/revocations.h"
+
+static struct sr_control_rows newer_of(const struct sr_control_install *install,
+                                       Strongroom__ControlValue__KindCase kind)
+{
+    return sr_control_rows_of(&install->newer, kind, kind);
+}
+
+/* Returns the newer row of @kind with @name, or NULL. */
+static const struct sr_control_row *find_newer(const struct sr_control_install *install,
+                                               Strongroom__ControlValue__KindCase kind,
+                                               struct sr_bytes name)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(kind, name, id);
+    return sr_control_index_find(&install->newer, id);
+}
+
+/* ---- Settings ---- */
+
+/* A tombstone only shows that a cluster was restored with --new-policy, and never had a leader. */
+static int install_settings(struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_store *store = install->store;
+    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(POLICY));
+    Strongroom__ControlValue *value = NULL;
+    if (rows.count == 0 || rows.list[0].value.size == 0) {
+        return SR_OK;
+    }
+    SR_TRY(sr_control_value_unpack(&rows.list[0], &install->arena, &value, err));
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    SR_TRY_PREFIX(
+        sr_policy_unpack(value->policy->settings, value->policy->n_settings, &policy, err), err,
+        "the later policy");
+    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    next.settings = value->policy->settings;
+    next.n_settings = value->policy->n_settings;
+    /* Two clusters can reach the same version, and readers detect a change only by a new one. */
+    next.version =
+        value->policy->version > old->version ? value->policy->version : old->version + 1;
+    /* No pattern is dropped. A restore to an earlier point may be meant to get back the history
+     * that an attacker's policy has released, and the first compaction would remove it again. */
+    struct sr_policy none = sr_policy_defaults();
+    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
+    sr_retention_follow(&edit, &next, &none, &policy, store->apply.compact_revision,
+                        rows.list[0].time_ms);
+    return sr_policy_state_install(store, next, err);
+}
+
+/* ---- Holds ---- */
+
+static int release_hold(struct sr_store *store, struct sr_bytes subject, struct sr_err *err)
+{
+    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
+    sr_retention_release(&edit, &next, subject);
+    return sr_policy_state_install(store, next, err);
+}
+
+/* The hold covers the history that this state has, whatever it covered at its source. */
+static int place_hold(struct sr_store *store, const Strongroom__V1__LegalHold *hold,
+                      struct sr_err *err)
+{
+    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {.hold = *hold};
+    if (!sr_retention_hold(&edit, &next, store->apply.compact_revision)) {
+        return sr_err_set(err, SR_LIMIT, "the legal holds of all sources exceed %zu bytes",
+                          SR_HOLDS_BYTES_MAX);
+    }
+    return sr_policy_state_install(store, next, err);
+}
+
+/* Releases come first, because the new holds may need their space. A tombstone has no name, so the
+ * state's holds are looked up among the rows. */
+static int install_holds(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    for (size_t i = 0; i < old->n_holds; i++) {
+        struct sr_bytes subject = sr_bytes_from(old->holds[i]->subject);
+        const struct sr_control_row *row = find_newer(install, SR_CONTROL_KIND(HOLD), subject);
+        if (row != NULL && row->value.size == 0) {
+            SR_TRY(release_hold(install->store, subject, err));
+        }
+    }
+    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(HOLD));
+    for (size_t i = 0; i < rows.count; i++) {
+        Strongroom__ControlValue *value = NULL;
+        if (rows.list[i].value.size > 0) {
+            SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
+            SR_TRY(place_hold(install->store, value->hold, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Revocations ---- */
+
+/* A tombstone only shows that the list of its source was full, so it lifts no revocation here. */
+static int install_revocations(struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(REVOCATION));
+    SR_AUTO_PTR(sr_free) uint64_t *ids = sr_calloc(rows.count + 1, sizeof(*ids));
+    size_t count = 0;
+    for (size_t i = 0; i < rows.count; i++) {
+        Strongroom__ControlValue *value = NULL;
+        if (rows.list[i].value.size > 0) {
+            SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
+            ids[count++] = value->revocation;
+        }
+    }
+    if (count == 0) {
+        return SR_OK;
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    (void)sr_revocations_add(&next, ids, count);
+    int status = sr_policy_state_install(install->store, next, err);
+    sr_free(next.revoked);
+    return status;
+}
+
+/* ---- Pending actions ---- */
+
+/* Whether what @action would change is still as it was when the action was requested. */
+static bool still_applies(const struct sr_control_install *install,
+                          const struct sr_control_row *row,
+                          const Strongroom__V1__PendingAction *action)
+{
+    const struct sr_control_index *rows = &install->merged;
+    if (action->n_settings > 0) {
+        return sr_control_has_parent(rows, row, SR_CONTROL_KIND(POLICY), (struct sr_bytes){0});
+    }
+    if (action->release_hold != NULL) {
+        return sr_control_has_parent(rows, row, SR_CONTROL_KIND(HOLD),
+                                     sr_bytes_from(action->release_hold->subject));
+    }
+    return action->drop_index[0] == 0 || sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
+                                                               sr_bytes_of(action->drop_index));
+}
+
+static int compare_actions(const void *a, const void *b)
+{
+    uint64_t first = (*(Strongroom__V1__PendingAction *const *)a)->id;
+    uint64_t second = (*(Strongroom__V1__PendingAction *const *)b)->id;
+    return (first > second) - (first < second);
+}
+
+/* Actions of two clusters can have one ID. Neither keeps it, or a confirmation could carry out the
+ * one that was not reviewed. The new IDs are above all that a source can have assigned, as in
+ * inherit_actions of policy_command.c. */
+static void assign_ids(Strongroom__V1__PolicyState *state, uint64_t now_ms)
+{
+    bool is_shared[SR_PENDING_ACTIONS_MAX] = {0};
+    state->last_id = state->last_id > now_ms ? state->last_id : now_ms;
+    for (size_t i = 0; i < state->n_pending; i++) {
+        uint64_t id = state->pending[i]->id;
+        state->last_id = id > state->last_id ? id : state->last_id;
+        for (size_t k = 0; k < state->n_pending; k++) {
+            is_shared[i] |= k != i && state->pending[k]->id == id;
+        }
+    }
+    for (size_t i = 0; i < state->n_pending; i++) {
+        state->pending[i]->id = is_shared[i] ? ++state->last_id : state->pending[i]->id;
+    }
+    qsort(state->pending, state->n_pending, sizeof(void *), compare_actions);
+}
+
+/* Every action weakens protection, so omitting those that do not fit is safe. */
+static int install_actions(struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->merged, SR_CONTROL_KIND(PENDING), SR_CONTROL_KIND(PENDING));
+    if (rows.count == 0) {
+        return SR_OK;
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PendingAction *actions[SR_PENDING_ACTIONS_MAX];
+    Strongroom__V1__PolicyState next = *old;
+    next.pending = actions;
+    next.n_pending = 0;
+    for (size_t i = 0; i < rows.count && next.n_pending < SR_PENDING_ACTIONS_MAX; i++) {
+        Strongroom__ControlValue *value = NULL;
+        if (rows.list[i].value.size > 0) {
+            SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
+            actions[next.n_pending] = value->pending;
+            next.n_pending += still_applies(install, &rows.list[i], value->pending);
+        }
+    }
+    assign_ids(&next, install->origin->time_ms);
+    return sr_policy_state_install(install->store, next, err);
+}
+
+int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err)
+{
+    sr_arena_reset(&install->arena);
+    SR_TRY(install_settings(install, err));
+    SR_TRY(install_holds(install, err));
+    SR_TRY(install_revocations(install, err));
+    return install_actions(install, err);
+}
+
+/* ---- Indexes ---- */
+
+/* Runs the steps of builds and drops that a leader would propose, until none is left. */
+static int finish_indexes(struct sr_store *store, struct sr_err *err)
+{
+    for (;;) {
+        SR_SHARED const Strongroom__V1__PolicyState *old =
+            sr_system_record_current(store, SR_SYSTEM_POLICY);
+        if (sr_index_unfinished(old, true) == NULL) {
+            return SR_OK;
+        }
+        Strongroom__V1__PolicyState next = *old;
+        SR_AUTO_PTR(sr_index_editor_free)
+        struct sr_index_editor *editor = sr_index_editor_new(store, &next);
+        SR_TRY(sr_index_advance(editor, SR_INDEX_STEP_COST, err));
+        SR_TRY(sr_policy_state_install(store, next, err));
+        SR_TRY(sr_store_flush_if_full(store, err));
+    }
+}
+
+/* Creates @index, or with NULL drops the index @name. */
+static int edit_index(struct sr_store *store, const char *name,
+                      const Strongroom__V1__IndexStatus *index, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    SR_AUTO_PTR(sr_index_editor_free)
+    struct sr_index_editor *editor = sr_index_editor_new(store, &next);
+    Strongroom__V1__IndexCreateRequest request = STRONGROOM__V1__INDEX_CREATE_REQUEST__INIT;
+    if (index != NULL) {
+        request.name = index->name;
+        request.keys = index->keys;
+        request.field = index->field;
+        request.unique = index->unique;
+    }
+    enum sr_api_error error =
+        index != NULL ? sr_index_create(editor, &request) : sr_index_drop(editor, name);
+    if (error != SR_API_NONE) {
+        return sr_err_set(err, error == SR_API_TOO_MANY_INDEXES ? SR_LIMIT : SR_CORRUPT,
+                          "index %s: %s", name, sr_api_error_text(error));
+    }
+    return sr_policy_state_install(store, next, err);
+}
+
+/* Sets @ret to the index that @row defines, or to NULL if it is dropped. */
+static int unpack_index(struct sr_control_install *install, const struct sr_control_row *row,
+                        const Strongroom__V1__IndexStatus **ret, struct sr_err *err)
+{
+    Strongroom__ControlValue *value = NULL;
+    *ret = NULL;
+    if (row->value.size > 0) {
+        SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+        *ret = value->index->state != STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING ? value->index
+                                                                                    : NULL;
+    }
+    return SR_OK;
+}
+
+/* A failed index may have been dropped and created again, so it gets another build too. */
+static bool can_stay(const Strongroom__V1__IndexStatus *own,
+                     const Strongroom__V1__IndexStatus *newer)
+{
+    return newer != NULL && own->state != STRONGROOM__V1__INDEX_STATUS__STATE__FAILED &&
+           strcmp(own->keys, newer->keys) == 0 && strcmp(own->field, newer->field) == 0 &&
+           own->unique == newer->unique;
+}
+
+int sr_control_install_indexes(struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(INDEX));
+    const Strongroom__V1__IndexStatus *newer = NULL;
+    if (rows.count == 0) {
+        return SR_OK;
+    }
+    sr_arena_reset(&install->arena);
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    for (size_t i = 0; i < old->n_indexes; i++) {
+        const char *name = old->indexes[i]->name;
+        const struct sr_control_row *row =
+            find_newer(install, SR_CONTROL_KIND(INDEX), sr_bytes_of(name));
+        if (row != NULL) {
+            SR_TRY(unpack_index(install, row, &newer, err));
+            SR_TRY(can_stay(old->indexes[i], newer) ? SR_OK
+                                                    : edit_index(install->store, name, NULL, err));
+        }
+    }
+    SR_TRY(finish_indexes(install->store, err)); /* a name is free only after its drop */
+    for (size_t i = 0; i < rows.count; i++) {
+        SR_TRY(unpack_index(install, &rows.list[i], &newer, err));
+        SR_TRY(newer != NULL ? edit_index(install->store, newer->name, newer, err) : SR_OK);
+    }
+    return finish_indexes(install->store, err);
+}

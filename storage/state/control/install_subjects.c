@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Repeats the erasures, the requests for them, and the cancellations that other sources have.
+ *
+ *   1. add the subject patterns of the merged policy, which those may need;
+ *   2. erase: the row has only the subject's ID, so the records are scanned for its prefix;
+ *   3. hide or show each subject, as its newer row requires.
+ *
+ * A row that is newer than the store's own is also newer than all of its records, unless the two
+ * histories have diverged. So a person who has returned after an erasure keeps the new records.
+ *
+ * A legal hold prevents steps 2 and 3 for its subject, as it does in a running cluster: records
+ * that were kept can still be erased, but erased ones cannot be kept.
+ */
+#include <string.h>
+
+#include "base/secret.h"
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/control/install_internal.h"
+
+#define REASON "merged in a takeover"
+
+static struct sr_subject_info info_of(const struct sr_control_install *install,
+                                      const struct sr_control_row *row)
+{
+    return sr_subjects_info(install->store->subjects, row->id + 1);
+}
+
+/* A restore gets the subject keys separately, and they are stored more often than backups. They
+ * show the state of each subject as of their own log entry, which can be later than the row. */
+static bool is_in_keys(const struct sr_control_row *row, struct sr_keys_point keys)
+{
+    return row->stamp.cluster_id == keys.cluster_id && row->stamp.index <= keys.index;
+}
+
+/* ---- Commands ---- */
+
+/* One command, with what apply would provide for it. */
+struct request {
+    uint8_t random[SR_KEY_BYTES];
+    Strongroom__ErasureErase message;
+    struct sr_cost cost;
+    struct sr_change change;
+    enum sr_api_error error;
+};
+
+static void request_open(struct request *request, struct sr_control_install *install,
+                         struct sr_bytes subject)
+{
+    struct sr_store *store = install->store;
+    struct sr_apply_context *context = store->apply_context;
+    sr_random_bytes(request->random, sizeof(request->random));
+    strongroom__erasure_erase__init(&request->message);
+    request->message.subject = sr_binary_from(subject);
+    request->message.reason = sr_unconst(REASON);
+    request->message.random = (ProtobufCBinaryData){sizeof(request->random), request->random};
+    sr_subject_patterns_update(&context->patterns, store->system_records[SR_SYSTEM_ERASURE]);
+    /* No client waits, so no subject is too large. */
+    request->cost = (struct sr_cost){
+        .view = sr_writer_view(store), .work = {.left = SIZE_MAX}, .budget = SIZE_MAX - 1};
+    request->change = sr_change_begin(store, context->hash);
+    request->change.patterns = &context->patterns;
+    request->change.cost = &request->cost;
+}
+
+static void request_close(struct request *request)
+{
+    sr_secret_wipe(request->random, sizeof(request->random));
+    (void)sr_cost_end(&request->cost);
+}
+
+static int finish_request(struct sr_control_install *install, const struct request *request,
+                          struct sr_err *err)
+{
+    if (request->error != SR_API_NONE && request->error != SR_API_SUBJECT_HELD) {
+        return sr_err_set(err, SR_LIMIT, "repeat a later erasure or cancellation: %s",
+                          sr_api_error_text(request->error));
+    }
+    install->held_erasures += request->error == SR_API_SUBJECT_HELD;
+    return sr_store_flush_if_full(install->store, err);
+}
+
+static int hide(struct sr_control_install *install, const Strongroom__HiddenSubject *hidden,
+                struct sr_err *err)
+{
+    SR_AUTO(request_close) struct request request = {0};
+    request_open(&request, install, sr_bytes_from(hidden->subject));
+    request.message.requester = hidden->requester;
+    /* With 0, the subject would be erased at once. */
+    request.message.grace_period_ms = hidden->grace_period_ms > 0 ? hidden->grace_period_ms : 1;
+    request.message.checked_ms = install->origin->time_ms;
+    Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, &request.message);
+    SR_TRY(sr_erasure_apply(&request.change, &command, hidden->time_ms, &(struct sr_reply){0},
+                            &request.error, err));
+    return finish_request(install, &request, err);
+}
+
+static int cancel(struct sr_control_install *install, struct sr_bytes prefix, struct sr_err *err)
+{
+    SR_AUTO(request_close) struct request request = {0};
+    request_open(&request, install, prefix);
+    Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CANCEL, cancel, &request.message);
+    SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
+                            &(struct sr_reply){0}, &request.error, err));
+    return finish_request(install, &request, err);
+}
+
+/* @row is in the subject table, and hidden. The reference keeps its prefix while it is shown. */
+static int show(struct sr_control_install *install, uint32_t row, struct sr_err *err)
+{
+    const struct sr_hidden_subject *hidden = sr_subjects_row_hidden(install->store->subjects, row);
+    int status = cancel(install, hidden->prefix, err);
+    sr_hidden_subject_unref(hidden);
+    return status;
+}
+
+/* @prefix is empty if the store has no record of the subject. */
+static int erase(struct sr_control_install *install, const struct sr_control_row *row,
+                 struct sr_bytes prefix, struct sr_err *err)
+{
+    SR_AUTO(request_close) struct request request = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
+    request_open(&request, install, prefix);
+    SR_TRY(sr_erasure_repeat(&request.change, row->id + 1, &request.message,
+                             install->origin->time_ms, &request.error, err));
+    if (request.error == SR_API_NONE && prefix.size > 0) {
+        sr_audit_keys_add_prefix(&keys, SR_AUDIT_DELETE, prefix);
+        SR_TRY(sr_audit_record_deletion(install->store, install->origin, "erased",
+                                        sr_buf_bytes(&keys), err));
+    }
+    return finish_request(install, &request, err);
+}
+
+/* ---- Patterns ---- */
+
+/* This also starts the new cluster's own key epoch, unless a restore has done that. */
+static int add_patterns(struct sr_control_install *install, struct sr_err *err)
+{
+    const struct sr_policy *policy = sr_policy_current(install->store);
+    Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
+    if (policy == NULL || policy->erasure.subjects_count == 0) {
+        return SR_OK;
+    }
+    SR_AUTO(request_close) struct request request = {0};
+    request_open(&request, install, (struct sr_bytes){0});
+    configure.patterns = policy->erasure.subjects;
+    configure.n_patterns = policy->erasure.subjects_count;
+    configure.random = request.message.random;
+    configure.lineage = sr_random_id();
+    Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CONFIGURE, configure, &configure);
+    /* A pattern of another history can overlap with one of this state. Its subjects do not exist
+     * here, and the first leader reports the conflict. */
+    return sr_erasure_apply(&request.change, &command, install->origin->time_ms,
+                            &(struct sr_reply){0}, &request.error, err);
+}
+
+static bool is_subject(const struct sr_control_install *install, struct sr_bytes prefix)
+{
+    struct sr_subject_patterns *patterns = &install->store->apply_context->patterns;
+    sr_subject_patterns_update(patterns, install->store->system_records[SR_SYSTEM_ERASURE]);
+    return prefix.size > 0 &&
+           sr_subject_patterns_match(patterns, prefix, UINT32_MAX) == prefix.size;
+}
+
+/* ---- Erasures ---- */
+
+static bool needs_erasure(const struct sr_control_install *install,
+                          const struct sr_control_row *row, struct sr_keys_point keys)
+{
+    if (row == NULL || row->value.size == 0 || is_in_keys(row, keys)) {
+        return false;
+    }
+    struct sr_subject_info info = info_of(install, row);
+    return info.erased == 0 || info.has_key;
+}
+
+/* Appends the size u16 and the prefix of each subject with records that needs an erasure. A subject
+ * without a key can have records too, which are older than its pattern. */
+static int find_prefixes(struct sr_control_install *install, struct sr_keys_point keys,
+                         struct sr_buf *out, struct sr_err *err)
+{
+    struct sr_store *store = install->store;
+    struct sr_subject_patterns *patterns = &store->apply_context->patterns;
+    struct sr_view *view = sr_writer_view(store);
+    const struct sr_interval all = {SR_SMALLEST_KEY, SR_NO_END};
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_AUTO(sr_buf_wipe) struct sr_buf last = {0};
+    struct sr_bytes key;
+    struct sr_version version;
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
+    SR_TRY(sr_scan_open(view, &all, INT64_MAX, NULL, &scan, err));
+    sr_scan_include_compacted(scan);
+    view->shows_hidden = true;
+    int status = SR_OK;
+    while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
+        struct sr_bytes prefix = {key.data, sr_subject_patterns_match(patterns, key, UINT32_MAX)};
+        if (prefix.size == 0 || sr_bytes_equal(prefix, sr_buf_bytes(&last))) {
+            continue;
+        }
+        sr_buf_clear(&last);
+        sr_buf_append(&last, prefix.data, prefix.size);
+        sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
+        if (needs_erasure(install, sr_control_index_find(&install->newer, id), keys)) {
+            sr_buf_append_u16(out, (uint16_t)prefix.size);
+            sr_buf_append(out, prefix.data, prefix.size);
+        }
+    }
+    view->shows_hidden = false;
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Whether the subject of the erasure @row has a legal hold. Both rows end with the subject's ID. */
+static bool is_held(const struct sr_control_install *install, const struct sr_control_row *row)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(HOLD)};
+    memcpy(id + 1, row->id + 1, SR_SUBJECT_ID_BYTES);
+    const struct sr_control_row *hold = sr_control_index_find(&install->merged, id);
+    return hold != NULL && hold->value.size > 0;
+}
+
+static int install_erasures(struct sr_control_install *install, struct sr_keys_point keys,
+                            struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
+    SR_AUTO(sr_buf_wipe) struct sr_buf prefixes = {0};
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    bool needs_scan = false;
+    for (size_t i = 0; i < rows.count && !needs_scan; i++) {
+        needs_scan = needs_erasure(install, &rows.list[i], keys);
+    }
+    SR_TRY(needs_scan ? find_prefixes(install, keys, &prefixes, err) : SR_OK);
+    struct sr_reader reader = sr_reader_of(prefixes.data, prefixes.size);
+    while (sr_reader_left(&reader) > 0) {
+        struct sr_bytes prefix = sr_read_bytes(&reader, sr_read_u16(&reader));
+        sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
+        SR_TRY(erase(install, sr_control_index_find(&install->newer, id), prefix, err));
+    }
+    /* A subject without records can still have its key, which decrypts older backups. */
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct sr_control_row *row = &rows.list[i];
+        if (needs_erasure(install, row, keys) && info_of(install, row).has_key &&
+            !is_held(install, row)) {
+            SR_TRY(erase(install, row, (struct sr_bytes){0}, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Hidden subjects ---- */
+
+static int install_hidden(struct sr_control_install *install, const struct sr_control_row *row,
+                          struct sr_err *err)
+{
+    struct sr_subject_info info = info_of(install, row);
+    if (row->value.size == 0) {
+        return info.is_hidden ? show(install, info.row, err) : SR_OK;
+    }
+    Strongroom__ControlValue *value = NULL;
+    sr_arena_reset(&install->arena);
+    SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+    bool is_needed = !info.is_hidden && is_subject(install, sr_bytes_from(value->hidden->subject));
+    return is_needed ? hide(install, value->hidden, err) : SR_OK;
+}
+
+int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
+                                struct sr_err *err)
+{
+    if (sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE))
+            .count == 0) {
+        return SR_OK;
+    }
+    SR_TRY(add_patterns(install, err));
+    if (install->store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+        return SR_OK; /* without patterns, this state has no subjects */
+    }
+    SR_TRY(install_erasures(install, keys, err));
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(HIDDEN));
+    for (size_t i = 0; i < rows.count; i++) {
+        SR_TRY(is_in_keys(&rows.list[i], keys) ? SR_OK
+                                               : install_hidden(install, &rows.list[i], err));
+    }
+    return SR_OK;
+}
+
+int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    for (size_t i = 0; i < policy->n_holds; i++) {
+        struct sr_bytes subject = sr_bytes_from(policy->holds[i]->subject);
+        struct sr_subject_info info = sr_subject_info_of(install->store->subjects, subject);
+        if (info.is_hidden) {
+            install->held_erasures++;
+            SR_TRY(show(install, info.row, err));
+        }
+    }
+    return SR_OK;
+}

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the users and roles from the merged control rows.
+ *
+ * A first pass creates the users and the roles. A second one adds their passwords, grants, and
+ * permissions, and omits those whose user or role is gone (sr_control_has_parent).
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "storage/state/auth/users_command.h"
+#include "storage/state/auth/users_state.h"
+#include "storage/state/control/install_internal.h"
+
+struct builder {
+    struct sr_arena *arena;
+    struct sr_control_index rows;
+    const Strongroom__AuthState *old;
+    Strongroom__AuthState next;
+};
+
+static void *allocate(struct builder *builder, size_t size)
+{
+    void *memory = sr_arena_alloc(builder->arena, size);
+    sr_check(memory != NULL); /* the arena is many times larger than the state's limit */
+    return memory;
+}
+
+/* Returns the list @list of @count pointers with space for another. Its capacity is the next power
+ * of two, since copying it for each element would exhaust the arena. */
+static void *grow(struct builder *builder, void *list, size_t count)
+{
+    if ((count & (count - 1)) != 0) {
+        return list;
+    }
+    void *larger = allocate(builder, (count == 0 ? 1 : 2 * count) * sizeof(void *));
+    return count == 0 ? larger : memcpy(larger, list, count * sizeof(void *));
+}
+
+/* ---- Order ---- */
+
+static int compare_users(const void *a, const void *b)
+{
+    return strcmp((*(Strongroom__User *const *)a)->name, (*(Strongroom__User *const *)b)->name);
+}
+
+static int compare_roles(const void *a, const void *b)
+{
+    return strcmp((*(Strongroom__Role *const *)a)->name, (*(Strongroom__Role *const *)b)->name);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static int compare_permissions(const void *a, const void *b)
+{
+    const Authpb__Permission *first = *(Authpb__Permission *const *)a;
+    const Authpb__Permission *second = *(Authpb__Permission *const *)b;
+    int order = sr_bytes_compare(sr_bytes_from(first->key), sr_bytes_from(second->key));
+    return order != 0 ? order
+                      : sr_bytes_compare(sr_bytes_from(first->range_end),
+                                         sr_bytes_from(second->range_end));
+}
+
+static void sort(void *list, size_t count, int (*compare)(const void *, const void *))
+{
+    if (count > 1) {
+        qsort(list, count, sizeof(void *), compare);
+    }
+}
+
+/* ---- Rows ---- */
+
+static void add_user(struct builder *builder, const Strongroom__ControlUser *from)
+{
+    Strongroom__AuthState *next = &builder->next;
+    Strongroom__User *user = allocate(builder, sizeof(*user));
+    strongroom__user__init(user);
+    user->name = from->name;
+    user->no_password = from->no_password;
+    next->users = grow(builder, next->users, next->n_users);
+    next->users[next->n_users++] = user;
+}
+
+static void add_role(struct builder *builder, char *name)
+{
+    Strongroom__AuthState *next = &builder->next;
+    Strongroom__Role *role = allocate(builder, sizeof(*role));
+    strongroom__role__init(role);
+    role->name = name;
+    next->roles = grow(builder, next->roles, next->n_roles);
+    next->roles[next->n_roles++] = role;
+}
+
+/* These two return what @row belongs to, or NULL if it does not apply. */
+static Strongroom__User *user_of(const struct builder *builder, const struct sr_control_row *row,
+                                 const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find(&builder->next, name, &found);
+    return found && sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(USER),
+                                          sr_bytes_of(name))
+               ? builder->next.users[at]
+               : NULL;
+}
+
+static Strongroom__Role *role_of(const struct builder *builder, const struct sr_control_row *row,
+                                 const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(&builder->next, name, &found);
+    return found && sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(ROLE),
+                                          sr_bytes_of(name))
+               ? builder->next.roles[at]
+               : NULL;
+}
+
+static void add_grant(struct builder *builder, const struct sr_control_row *row,
+                      const Strongroom__ControlGrant *grant)
+{
+    Strongroom__User *user = user_of(builder, row, grant->user);
+    /* As in etcd, the role root can be granted without being created. */
+    if (user != NULL &&
+        (strcmp(grant->role, SR_ROOT) == 0 || role_of(builder, row, grant->role) != NULL)) {
+        user->roles = grow(builder, user->roles, user->n_roles);
+        user->roles[user->n_roles++] = grant->role;
+    }
+}
+
+/* Adds what belongs to a user or a role. */
+static void add_part(struct builder *builder, const struct sr_control_row *row,
+                     const Strongroom__ControlValue *value)
+{
+    if (value->kind_case == SR_CONTROL_KIND(PASSWORD)) {
+        Strongroom__User *user = user_of(builder, row, value->password->user);
+        if (user != NULL && !user->no_password) {
+            user->hash = value->password->hash;
+        }
+    } else if (value->kind_case == SR_CONTROL_KIND(GRANT)) {
+        add_grant(builder, row, value->grant);
+    } else if (value->kind_case == SR_CONTROL_KIND(PERMISSION)) {
+        Strongroom__Role *role = role_of(builder, row, value->permission->role);
+        if (role != NULL) {
+            role->permissions = grow(builder, role->permissions, role->n_permissions);
+            role->permissions[role->n_permissions++] = value->permission->permission;
+        }
+    } else if (value->kind_case == SR_CONTROL_KIND(RULE)) {
+        Strongroom__Role *role = role_of(builder, row, value->rule->role);
+        if (role != NULL) {
+            role->rules = grow(builder, role->rules, role->n_rules);
+            role->rules[role->n_rules++] = value->rule->rule;
+        }
+    }
+}
+
+/* ---- The state ---- */
+
+static void finish_users(struct builder *builder)
+{
+    Strongroom__AuthState *next = &builder->next;
+    for (size_t i = 0; i < next->n_users; i++) {
+        Strongroom__User *user = next->users[i];
+        bool found = false;
+        size_t at = sr_users_find(builder->old, user->name, &found);
+        bool is_unchanged = found && strcmp(builder->old->users[at]->hash, user->hash) == 0;
+        user->password_revision =
+            is_unchanged ? builder->old->users[at]->password_revision : next->revision;
+        sort(user->roles, user->n_roles, compare_names);
+    }
+    for (size_t i = 0; i < next->n_roles; i++) {
+        sort(next->roles[i]->permissions, next->roles[i]->n_permissions, compare_permissions);
+    }
+}
+
+static int build(struct builder *builder, struct sr_err *err)
+{
+    Strongroom__AuthState *next = &builder->next;
+    size_t count = builder->rows.count;
+    SR_AUTO_PTR(sr_free)
+    Strongroom__ControlValue **values = sr_calloc(count + 1, sizeof(Strongroom__ControlValue *));
+    for (size_t i = 0; i < count; i++) {
+        if (builder->rows.rows[i].value.size == 0) {
+            continue;
+        }
+        SR_TRY(sr_control_value_unpack(&builder->rows.rows[i], builder->arena, &values[i], err));
+        if (values[i]->kind_case == SR_CONTROL_KIND(AUTHENTICATION)) {
+            next->enabled = true;
+        } else if (values[i]->kind_case == SR_CONTROL_KIND(USER)) {
+            add_user(builder, values[i]->user);
+        } else if (values[i]->kind_case == SR_CONTROL_KIND(ROLE)) {
+            add_role(builder, values[i]->role);
+        }
+    }
+    sort(next->users, next->n_users, compare_users);
+    sort(next->roles, next->n_roles, compare_roles);
+    for (size_t i = 0; i < count; i++) {
+        if (values[i] != NULL) {
+            add_part(builder, &builder->rows.rows[i], values[i]);
+        }
+    }
+    finish_users(builder);
+    return SR_OK;
+}
+
+static struct sr_control_rows user_rows(const struct sr_control_index *index)
+{
+    return sr_control_rows_of(index, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(RULE));
+}
+
+/* Users that were imported from etcd have no rows until they are changed. So the state itself is
+ * merged too, with the lowest stamp. */
+static void list_all(const struct sr_control_install *install, const Strongroom__AuthState *old,
+                     struct sr_buf *out)
+{
+    static const Strongroom__AuthState none = STRONGROOM__AUTH_STATE__INIT;
+    struct sr_control_rows merged = user_rows(&install->merged);
+    sr_control_list_users(&none, old, out, out);
+    for (size_t i = 0; i < merged.count; i++) {
+        sr_control_row_pack(&merged.list[i], out);
+    }
+    sr_control_merge(out);
+}
+
+int sr_control_install_users(struct sr_control_install *install, struct sr_err *err)
+{
+    size_t changes = user_rows(&install->newer).count;
+    if (changes == 0) {
+        return SR_OK;
+    }
+    sr_arena_reset(&install->arena);
+    const Strongroom__AuthState *old = sr_users_state_copy(install->store, &install->arena);
+    SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
+    list_all(install, old, &list);
+    struct builder builder = {.arena = &install->arena,
+                              .rows = sr_control_index_of(sr_buf_bytes(&list)),
+                              .old = old,
+                              .next = STRONGROOM__AUTH_STATE__INIT};
+    builder.next.epoch = old->epoch + 1;
+    builder.next.revision = old->revision + changes;
+    builder.next.policy = old->policy; /* the first leader derives it from the merged policy */
+    int status = build(&builder, err);
+    sr_control_index_close(&builder.rows);
+    SR_TRY(status);
+    if (protobuf_c_message_get_packed_size(&builder.next.base) > SR_USERS_BYTES_MAX) {
+        return sr_err_set(err, SR_LIMIT, "the users and roles of all sources exceed %zu bytes",
+                          SR_USERS_BYTES_MAX);
+    }
+    return sr_users_state_install(install->store, install->store->apply_context->hash,
+                                  &builder.next, err);
+}
+
+/* One cluster can enable authentication while another deletes root. No client could then manage the
+ * users. As with auth.required, a new root has no password, so it needs a certificate. */
+int sr_control_ensure_root(struct sr_control_install *install, struct sr_err *err)
+{
+    static char root[] = SR_ROOT;
+    struct sr_store *store = install->store;
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    add.name = grant.user = grant.role = root;
+    const Strongroom__AuthChange changes[] = {SR_AUTH_CHANGE(USER_ADD, user_add, &add),
+                                              SR_AUTH_CHANGE(USER_GRANT, user_grant, &grant)};
+    for (size_t i = 0; i < 2 && sr_users_auth_enabled(store); i++) {
+        enum sr_api_error error = SR_API_NONE; /* usually, the user exists */
+        SR_TRY(sr_users_apply(store, store->apply_context->hash, &changes[i],
+                              install->origin->time_ms, &error, err));
+    }
+    return SR_OK;
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes control rows with the stamp of the entry that is being applied.
+ */
+#include "storage/state/control/stamp.h"
+
+#include <string.h>
+
+#include "proto/generation.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/apply_internal.h"
+#include "storage/state/control/values.h"
+
+/* The generation comes from the replicated membership, so all members compute the same stamp. */
+static void put_stamped(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_BYTES],
+                        struct sr_bytes value)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    Strongroom__Generation generation =
+        sr_generation_of(membership, membership->lineage, store->options.cluster_id);
+    const struct sr_apply_context *context = store->apply_context;
+    struct sr_control_row row = {.stamp = {generation.number, generation.start_ms,
+                                           generation.cluster_id, store->apply.applied_index + 1},
+                                 .revision = store->apply.revision,
+                                 .time_ms = context->change_ms,
+                                 .value = value};
+    if (context->author != NULL) {
+        row.author = (struct sr_bytes){(const uint8_t *)context->author,
+                                       strnlen(context->author, SR_ACTOR_BYTES_MAX)};
+    }
+    memcpy(row.id, id, sizeof(row.id));
+    sr_control_put(store, &row);
+}
+
+/* ---- System records ---- */
+
+static void stamp_differences(struct sr_store *store, struct sr_buf *before_rows,
+                              struct sr_buf *after_rows)
+{
+    sr_control_merge(before_rows);
+    sr_control_merge(after_rows);
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index before = sr_control_index_of(sr_buf_bytes(before_rows));
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index after = sr_control_index_of(sr_buf_bytes(after_rows));
+    for (size_t i = 0; i < before.count; i++) {
+        if (sr_control_index_find(&after, before.rows[i].id) == NULL) {
+            put_stamped(store, before.rows[i].id, (struct sr_bytes){0});
+        }
+    }
+    for (size_t i = 0; i < after.count; i++) {
+        const struct sr_control_row *old = sr_control_index_find(&before, after.rows[i].id);
+        if (old == NULL || !sr_bytes_equal(old->value, after.rows[i].value)) {
+            put_stamped(store, after.rows[i].id, after.rows[i].value);
+        }
+    }
+}
+
+void sr_control_stamp_users(struct sr_store *store, const Strongroom__AuthState *before,
+                            const Strongroom__AuthState *after)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf before_rows = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf after_rows = {0};
+    sr_control_list_users(before, after, &before_rows, &after_rows);
+    stamp_differences(store, &before_rows, &after_rows);
+}
+
+void sr_control_stamp_policy(struct sr_store *store, const Strongroom__V1__PolicyState *before,
+                             const Strongroom__V1__PolicyState *after)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf before_rows = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf after_rows = {0};
+    sr_control_list_policy(before, after, &before_rows, &after_rows);
+    stamp_differences(store, &before_rows, &after_rows);
+}
+
+/* ---- Subjects ---- */
+
+/* @value is NULL for a tombstone. */
+static void stamp_subject(struct sr_store *store, Strongroom__ControlValue__KindCase kind,
+                          const uint8_t subject_id[SR_SUBJECT_ID_BYTES],
+                          const Strongroom__ControlValue *value)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    uint8_t id[SR_CONTROL_ID_BYTES] = {(uint8_t)kind};
+    memcpy(id + 1, subject_id, SR_SUBJECT_ID_BYTES);
+    if (value != NULL) {
+        sr_message_append(&packed, &value->base);
+    }
+    put_stamped(store, id, sr_buf_bytes(&packed));
+}
+
+void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                             const struct sr_hidden_subject *hidden)
+{
+    Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &request);
+    if (hidden != NULL) {
+        request.subject = sr_binary_from(hidden->prefix);
+        request.time_ms = hidden->time_ms;
+        request.requester = sr_unconst(hidden->requester);
+        request.grace_period_ms = hidden->grace_period_ms;
+    }
+    stamp_subject(store, SR_CONTROL_KIND(HIDDEN), id, hidden != NULL ? &value : NULL);
+}
+
+/* The row is kept forever, so it must not name the person. */
+void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES])
+{
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(ERASURE, erasure, true);
+    stamp_subject(store, SR_CONTROL_KIND(ERASURE), id, &value);
+}

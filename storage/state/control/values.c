@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Names and lists the control rows of the system records.
+ */
+#include "storage/state/control/values.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "storage/encryption/curves.h"
+#include "storage/erasure/subject_table.h"
+
+_Static_assert(SR_CONTROL_ID_BYTES == 1 + SR_SUBJECT_ID_BYTES, "an ID identifies its subject");
+
+/* ---- Names ---- */
+
+void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name,
+                   uint8_t ret[SR_CONTROL_ID_BYTES])
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    sr_check(kind > 0 && kind <= UINT8_MAX && sr_sha256(name, digest, NULL) == SR_OK);
+    ret[0] = (uint8_t)kind;
+    memcpy(ret + 1, digest, SR_CONTROL_ID_BYTES - 1);
+}
+
+/* For names of several parts. Without the size, ("ab", "c") would be ("a", "bc"). */
+static void append_part(struct sr_buf *name, struct sr_bytes part)
+{
+    sr_buf_append_u32(name, (uint32_t)part.size);
+    sr_buf_append(name, part.data, part.size);
+}
+
+static void append_range(struct sr_buf *name, const char *role, ProtobufCBinaryData key,
+                         ProtobufCBinaryData range_end)
+{
+    append_part(name, sr_bytes_of(role));
+    append_part(name, sr_bytes_from(key));
+    append_part(name, sr_bytes_from(range_end));
+}
+
+/* An action is named by what it changes. Its number would not do: two clusters assign the same
+ * numbers, and a merge could then keep two pending policies. */
+static void append_action(struct sr_buf *name, const Strongroom__V1__PendingAction *action)
+{
+    if (action->n_settings > 0) {
+        sr_buf_append_text(name, "policy");
+    } else if (action->release_hold != NULL) {
+        sr_buf_append_text(name, "release ");
+        append_part(name, sr_bytes_from(action->release_hold->subject));
+    } else if (action->purge != NULL) {
+        sr_buf_append_text(name, "purge ");
+        append_part(name, sr_bytes_from(action->purge->key));
+    } else if (action->drop_index[0] != 0) {
+        sr_buf_append_text(name, "drop ");
+        append_part(name, sr_bytes_of(action->drop_index));
+    } else {
+        sr_buf_append_text(name, "adopt ");
+        sr_buf_append_u8(name, action->retire != 0);
+        sr_buf_append_u8(name, action->forced != 0);
+        for (size_t i = 0; i < action->n_clusters; i++) {
+            sr_buf_append_u64(name, action->clusters[i]);
+        }
+    }
+}
+
+/* False: @value lacks a part of its name. */
+static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *value)
+{
+    switch (value->kind_case) {
+    case SR_CONTROL_KIND(AUTHENTICATION):
+    case SR_CONTROL_KIND(POLICY):
+        return true; /* there is only one of each */
+    case SR_CONTROL_KIND(USER):
+        sr_buf_append_text(name, value->user->name);
+        return true;
+    case SR_CONTROL_KIND(PASSWORD):
+        sr_buf_append_text(name, value->password->user);
+        return true;
+    case SR_CONTROL_KIND(GRANT):
+        append_part(name, sr_bytes_of(value->grant->user));
+        append_part(name, sr_bytes_of(value->grant->role));
+        return true;
+    case SR_CONTROL_KIND(ROLE):
+        sr_buf_append_text(name, value->role);
+        return true;
+    case SR_CONTROL_KIND(PERMISSION):
+        if (value->permission->permission != NULL) {
+            append_range(name, value->permission->role, value->permission->permission->key,
+                         value->permission->permission->range_end);
+        }
+        return value->permission->permission != NULL;
+    case SR_CONTROL_KIND(RULE):
+        if (value->rule->rule != NULL) {
+            append_range(name, value->rule->role, value->rule->rule->key,
+                         value->rule->rule->range_end);
+            sr_buf_append_u32(name, (uint32_t)value->rule->rule->kind);
+        }
+        return value->rule->rule != NULL;
+    case SR_CONTROL_KIND(HOLD):
+        sr_buf_append(name, value->hold->subject.data, value->hold->subject.len);
+        return true;
+    case SR_CONTROL_KIND(REVOCATION):
+        sr_buf_append_u64(name, value->revocation);
+        return true;
+    case SR_CONTROL_KIND(PENDING):
+        append_action(name, value->pending);
+        return true;
+    case SR_CONTROL_KIND(INDEX):
+        sr_buf_append_text(name, value->index->name);
+        return true;
+    case SR_CONTROL_KIND(HIDDEN):
+        sr_buf_append(name, value->hidden->subject.data, value->hidden->subject.len);
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool id_of_value(const Strongroom__ControlValue *value, uint8_t ret[SR_CONTROL_ID_BYTES])
+{
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+    if (!append_name(&name, value)) {
+        return false;
+    }
+    sr_control_id(value->kind_case, sr_buf_bytes(&name), ret);
+    return true;
+}
+
+/* ---- Values ---- */
+
+void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf *out)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    struct sr_control_row row = {.value = sr_message_append(&packed, &value->base)};
+    sr_check(id_of_value(value, row.id));
+    sr_control_row_pack(&row, out);
+}
+
+int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,
+                            Strongroom__ControlValue **ret, struct sr_err *err)
+{
+    struct sr_err cause = {0};
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    Strongroom__ControlValue *value = (Strongroom__ControlValue *)sr_message_unpack_known(
+        &strongroom__control_value__descriptor, arena, row->value.data, row->value.size, &cause);
+    if (value == NULL) {
+        return sr_err_set(err, cause.status == SR_FORMAT ? SR_FORMAT : SR_CORRUPT,
+                          "control row of kind %u: %s", row->id[0], cause.text);
+    }
+    bool is_own = value->kind_case == SR_CONTROL_KIND(ERASURE)
+                      ? row->id[0] == SR_CONTROL_KIND(ERASURE)
+                      : id_of_value(value, id) && memcmp(id, row->id, sizeof(id)) == 0;
+    if (!is_own) {
+        return sr_err_set(err, SR_CORRUPT, "control row of kind %u: its value has another name",
+                          row->id[0]);
+    }
+    *ret = value;
+    return SR_OK;
+}
+
+/* ---- Differences ---- */
+
+/* One of protobuf-c's lists of messages, which have a type for each message. */
+struct messages {
+    const void *list;
+    size_t count;
+};
+
+typedef void lister(void *message, struct sr_buf *out);
+
+static void *message_at(struct messages messages, size_t at)
+{
+    void *message;
+    memcpy(&message, (const uint8_t *)messages.list + at * sizeof(message), sizeof(message));
+    return message;
+}
+
+static bool are_equal(const ProtobufCMessage *a, const ProtobufCMessage *b, struct sr_buf *scratch)
+{
+    sr_buf_clear(scratch);
+    size_t size = sr_message_append(scratch, a).size;
+    struct sr_bytes second = sr_message_append(scratch, b);
+    return sr_bytes_equal((struct sr_bytes){scratch->data, size}, second);
+}
+
+/* Lists both without their common start and end. A command usually changes one element, and hashing
+ * the names of thousands of others would dominate its cost. */
+static void list_changed(struct messages before, struct messages after, lister *list,
+                         struct sr_buf *before_rows, struct sr_buf *after_rows)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf scratch = {0};
+    size_t first = 0;
+    while (first < before.count && first < after.count &&
+           are_equal(message_at(before, first), message_at(after, first), &scratch)) {
+        first++;
+    }
+    while (first < before.count && first < after.count &&
+           are_equal(message_at(before, before.count - 1), message_at(after, after.count - 1),
+                     &scratch)) {
+        before.count--;
+        after.count--;
+    }
+    for (size_t i = first; i < before.count; i++) {
+        list(message_at(before, i), before_rows);
+    }
+    for (size_t i = first; i < after.count; i++) {
+        list(message_at(after, i), after_rows);
+    }
+}
+
+/* ---- Users ---- */
+
+static void list_authentication(const Strongroom__AuthState *state, struct sr_buf *out)
+{
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(AUTHENTICATION, authentication, true);
+    if (state->enabled) {
+        sr_control_list_value(&value, out);
+    }
+}
+
+static void list_user(void *message, struct sr_buf *out)
+{
+    const Strongroom__User *from = message;
+    Strongroom__ControlUser user = STRONGROOM__CONTROL_USER__INIT;
+    Strongroom__ControlPassword password = STRONGROOM__CONTROL_PASSWORD__INIT;
+    Strongroom__ControlGrant grant = STRONGROOM__CONTROL_GRANT__INIT;
+    user.name = password.user = grant.user = from->name;
+    user.no_password = from->no_password;
+    password.hash = from->hash;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(USER, user, &user);
+    sr_control_list_value(&value, out);
+    if (from->hash[0] != 0) {
+        value = SR_CONTROL_VALUE(PASSWORD, password, &password);
+        sr_control_list_value(&value, out);
+    }
+    for (size_t i = 0; i < from->n_roles; i++) {
+        grant.role = from->roles[i];
+        value = SR_CONTROL_VALUE(GRANT, grant, &grant);
+        sr_control_list_value(&value, out);
+    }
+}
+
+static void list_role(void *message, struct sr_buf *out)
+{
+    const Strongroom__Role *from = message;
+    Strongroom__ControlPermission permission = STRONGROOM__CONTROL_PERMISSION__INIT;
+    Strongroom__ControlRule rule = STRONGROOM__CONTROL_RULE__INIT;
+    permission.role = rule.role = from->name;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(ROLE, role, from->name);
+    sr_control_list_value(&value, out);
+    for (size_t i = 0; i < from->n_permissions; i++) {
+        permission.permission = from->permissions[i];
+        value = SR_CONTROL_VALUE(PERMISSION, permission, &permission);
+        sr_control_list_value(&value, out);
+    }
+    for (size_t i = 0; i < from->n_rules; i++) {
+        rule.rule = from->rules[i];
+        value = SR_CONTROL_VALUE(RULE, rule, &rule);
+        sr_control_list_value(&value, out);
+    }
+}
+
+void sr_control_list_users(const Strongroom__AuthState *before, const Strongroom__AuthState *after,
+                           struct sr_buf *before_rows, struct sr_buf *after_rows)
+{
+    list_authentication(before, before_rows);
+    list_authentication(after, after_rows);
+    list_changed((struct messages){before->users, before->n_users},
+                 (struct messages){after->users, after->n_users}, list_user, before_rows,
+                 after_rows);
+    list_changed((struct messages){before->roles, before->n_roles},
+                 (struct messages){after->roles, after->n_roles}, list_role, before_rows,
+                 after_rows);
+}
+
+/* ---- The policy record ---- */
+
+static void list_hold(void *message, struct sr_buf *out)
+{
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(HOLD, hold, message);
+    sr_control_list_value(&value, out);
+}
+
+/* The grace period advances every second, and restarts in a takeover anyway. */
+static void list_action(void *message, struct sr_buf *out)
+{
+    Strongroom__V1__PendingAction action = *(const Strongroom__V1__PendingAction *)message;
+    action.elapsed_ms = 0;
+    action.is_counting = false;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(PENDING, pending, &action);
+    sr_control_list_value(&value, out);
+}
+
+/* The other fields belong to the records. Some are keys, which an erasure must remove. */
+static void list_index(void *message, struct sr_buf *out)
+{
+    const Strongroom__V1__IndexStatus *from = message;
+    Strongroom__V1__IndexStatus index = STRONGROOM__V1__INDEX_STATUS__INIT;
+    index.name = from->name;
+    index.keys = from->keys;
+    index.field = from->field;
+    index.unique = from->unique;
+    index.state = from->state;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(INDEX, index, &index);
+    sr_control_list_value(&value, out);
+}
+
+static void list_settings(const Strongroom__V1__PolicyState *state, struct sr_buf *out)
+{
+    Strongroom__ControlPolicy policy = STRONGROOM__CONTROL_POLICY__INIT;
+    policy.version = state->version;
+    policy.settings = state->settings;
+    policy.n_settings = state->n_settings;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(POLICY, policy, &policy);
+    if (state->version > 0) {
+        sr_control_list_value(&value, out);
+    }
+}
+
+static void list_revocations(const Strongroom__V1__PolicyState *state, size_t first,
+                             struct sr_buf *out)
+{
+    for (size_t i = first; i < state->n_revoked; i++) {
+        Strongroom__ControlValue value =
+            SR_CONTROL_VALUE(REVOCATION, revocation, state->revoked[i]);
+        sr_control_list_value(&value, out);
+    }
+}
+
+void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
+                            const Strongroom__V1__PolicyState *after, struct sr_buf *before_rows,
+                            struct sr_buf *after_rows)
+{
+    if (before->version != after->version) {
+        list_settings(before, before_rows);
+        list_settings(after, after_rows);
+    }
+    size_t common = 0;
+    while (common < before->n_revoked && common < after->n_revoked &&
+           before->revoked[common] == after->revoked[common]) {
+        common++;
+    }
+    list_revocations(before, common, before_rows);
+    list_revocations(after, common, after_rows);
+    list_changed((struct messages){before->holds, before->n_holds},
+                 (struct messages){after->holds, after->n_holds}, list_hold, before_rows,
+                 after_rows);
+    list_changed((struct messages){before->pending, before->n_pending},
+                 (struct messages){after->pending, after->n_pending}, list_action, before_rows,
+                 after_rows);
+    list_changed((struct messages){before->indexes, before->n_indexes},
+                 (struct messages){after->indexes, after->n_indexes}, list_index, before_rows,
+                 after_rows);
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Translates users, the policy, and holds into control rows (docs/formats/control-rows.md).
+ *
+ * A row's name is what identifies its fact: a user's name, or a role and a key range. Two clusters
+ * that change the same fact therefore change the same row. The rows are as small as possible, so
+ * that a new password in one cluster does not undo a revoked role in another.
+ *
+ * All functions are pure. Those that list append rows with the lowest stamp, in any order.
+ */
+#ifndef SR_STORAGE_STATE_CONTROL_VALUES_H
+#define SR_STORAGE_STATE_CONTROL_VALUES_H
+
+#include "proto/control.pb-c.h"
+#include "proto/message.h"
+#include "proto/users.pb-c.h"
+#include "storage/mvcc/control/rows.h"
+
+/* The kind of a row, such as SR_CONTROL_KIND(HOLD). It is the first byte of its ID. */
+#define SR_CONTROL_KIND(KIND) STRONGROOM__CONTROL_VALUE__KIND_##KIND
+#define SR_CONTROL_VALUE(KIND, field, value)                                                       \
+    SR_ONEOF(Strongroom__ControlValue, STRONGROOM__CONTROL_VALUE, kind, KIND_##KIND, field, value)
+
+/* Computes the ID of the row of @kind with @name. That of a subject ends with the subject's ID. */
+void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name,
+                   uint8_t ret[SR_CONTROL_ID_BYTES]);
+/* Lists the row that has @value, which must not be an erasure. */
+void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf *out);
+/* Unpacks the value of @row, which is no tombstone, into @arena. SR_FORMAT: a later version wrote
+ * it. SR_CORRUPT: it is malformed, or does not belong to the row's ID. */
+int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,
+                            Strongroom__ControlValue **ret, struct sr_err *err);
+
+/* Lists the rows in which two states may differ: those of @before in @before_rows, and those of
+ * @after in @after_rows. The cost of the unchanged parts is that of packing them. */
+void sr_control_list_users(const Strongroom__AuthState *before, const Strongroom__AuthState *after,
+                           struct sr_buf *before_rows, struct sr_buf *after_rows);
+void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
+                            const Strongroom__V1__PolicyState *after, struct sr_buf *before_rows,
+                            struct sr_buf *after_rows);
+
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Adds revocations, and decides which to forget when the list is full.
+ */
+#include "storage/state/policy/revocations.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/cleanup.h"
+#include "proto/limits.h"
+
+/* Removes the oldest of the @count @ids of the CA that has the most, until SR_REVOKED_MAX remain.
+ * So a busy CA does not displace the revocations of another. */
+static void forget_revocations(uint64_t *ids, size_t count)
+{
+    SR_AUTO_PTR(sr_free) uint16_t *counts = sr_calloc(UINT16_MAX + 1, sizeof(*counts));
+    for (size_t i = 0; i < count; i++) {
+        counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT]++;
+    }
+    for (; count > SR_REVOKED_MAX; count--) {
+        size_t oldest = 0;
+        for (size_t i = 1; i < count; i++) {
+            if (counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT] >
+                counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]) {
+                oldest = i;
+            }
+        }
+        counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]--;
+        memmove(ids + oldest, ids + oldest + 1, (count - oldest - 1) * sizeof(*ids));
+    }
+}
+
+struct sr_revocations_added sr_revocations_add(Strongroom__V1__PolicyState *state,
+                                               const uint64_t *ids, size_t count)
+{
+    size_t total = state->n_revoked;
+    uint64_t *list = sr_calloc(total + count + 1, sizeof(*list));
+    for (size_t i = 0; i < total; i++) {
+        list[i] = state->revoked[i];
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t at = 0;
+        while (at < total && list[at] != ids[i]) {
+            at++;
+        }
+        list[at] = ids[i];
+        total += at == total;
+    }
+    struct sr_revocations_added added = {.count = total - state->n_revoked,
+                                         .forgotten =
+                                             total > SR_REVOKED_MAX ? total - SR_REVOKED_MAX : 0};
+    forget_revocations(list, total);
+    state->revoked = list;
+    state->n_revoked = total - added.forgotten;
+    return added;
+}

@@ -1,0 +1,466 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the stamping of control rows, and their installation in another store.
+ *
+ * The two stores apply some commands together, and then diverge. Both have one generation, so the
+ * log index orders their changes: `later` puts a store's next changes above all of the other's.
+ */
+#include "base/log.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/auth/users_command.h"
+#include "storage/state/auth/users_state.h"
+#include "storage/state/control/install.h"
+#include "storage/state/control/values.h"
+#include "storage/state/index/build.h"
+#include "tests/unit/storage/policy_commands.h"
+#include "tests/unit/storage/state/erasure/subject_commands.h"
+#include "tests/unit/storage/user_commands.h"
+
+#define POLICY "erasure.subjects[0]=p/*/ erasure.grace_period=100ms"
+#define READ   AUTHPB__PERMISSION__TYPE__READ
+#define LIST   SR_AUTO(sr_buf_close) struct sr_buf
+
+static struct fixture own;
+static struct fixture other;
+static struct sr_err failure;
+#define OK(call) fixture_ok(call, &failure)
+
+/* ---- Two stores ---- */
+
+static void both(const Strongroom__Command *command)
+{
+    applied(&own, command);
+    applied(&other, command);
+}
+
+static void later(struct fixture *fixture)
+{
+    const struct fixture *second = fixture == &own ? &other : &own;
+    while (sr_store_applied_index(fixture->store) < sr_store_applied_index(second->store)) {
+        OK(sr_store_apply_empty(fixture->store, sr_store_applied_index(fixture->store) + 1,
+                                COMMANDS_TERM, &failure));
+    }
+}
+
+static int open_both(void **state)
+{
+    (void)state;
+    fixture_init(&own);
+    fixture_init(&other);
+    fixture_open(&own);
+    fixture_open(&other);
+    both(policy_init(POLICY));
+    return 0;
+}
+
+static int close_both(void **state)
+{
+    (void)state;
+    (void)teardown(&(void *){&own});
+    return teardown(&(void *){&other});
+}
+
+static struct sr_buf rows_of(struct fixture *fixture)
+{
+    struct sr_buf rows = {0};
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    fixture_flush(fixture);
+    OK(sr_view_open(fixture->store, &view, &failure));
+    OK(sr_control_read(view, 0, &rows, &failure));
+    return rows;
+}
+
+static struct sr_control_installed install_rows(struct fixture *into, const struct sr_buf *rows,
+                                                struct sr_keys_point keys)
+{
+    struct sr_audit_origin origin = {.time_ms = 1000};
+    struct sr_control_installed installed;
+    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
+    fixture_flush(into);
+    OK(sr_control_install_open(into->store, sr_buf_bytes(rows), &origin, &install, &failure));
+    OK(sr_control_install_rules(install, into->store, &failure));
+    OK(sr_control_install_finish(install, into->store, keys, &installed, &failure));
+    fixture_reopen(into); /* checks the state, and the digests of its tables */
+    return installed;
+}
+
+static struct sr_control_installed merge_other(void)
+{
+    LIST rows = rows_of(&other);
+    return install_rows(&own, &rows, (struct sr_keys_point){0});
+}
+
+/* ---- What a store has ---- */
+
+static Strongroom__AuthState *users_of(struct fixture *fixture)
+{
+    return sr_users_state_copy(fixture->store, &commands_arena);
+}
+
+/* Returns "user:password:role,role user:..." */
+static const char *users_text(struct fixture *fixture)
+{
+    static char text[512];
+    const Strongroom__AuthState *users = users_of(fixture);
+    size_t used = 0;
+    text[0] = 0;
+    for (size_t i = 0; i < users->n_users; i++) {
+        const Strongroom__User *user = users->users[i];
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s:%s:", i > 0 ? " " : "",
+                                 user->name, user->hash);
+        for (size_t k = 0; k < user->n_roles; k++) {
+            used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s", k > 0 ? "," : "",
+                                     user->roles[k]);
+        }
+    }
+    return text;
+}
+
+static struct sr_subject_info subject_of(const char *prefix)
+{
+    return sr_subject_info_of(own.store->subjects, sr_bytes_of(prefix));
+}
+
+static size_t live_records(const char *key)
+{
+    return (size_t)read_range(&own, range_request(key, ""))->count;
+}
+
+static void put_record(struct fixture *fixture, const char *key)
+{
+    applied(fixture, encrypted(fixture, put_text(key, "{\"n\":1}")));
+}
+
+static void erase_completely(struct fixture *fixture, const char *subject)
+{
+    applied(fixture, hide(subject));
+    applied(fixture, policy_elapse(0));
+    applied(fixture, policy_elapse(100));
+    applied(fixture, destroy(subject));
+}
+
+/* ---- Stamps ---- */
+
+static void only_a_real_change_is_stamped(void **state)
+{
+    (void)state;
+    applied(&own, add_role("care"));
+    applied(&own, grant_permission("care", READ, "a", "b"));
+    applied(&own, place_hold("p/1/"));
+    applied(&own, release_hold("p/1/"));
+    uint64_t changes = sr_store_control_changes(own.store);
+    applied(&own, grant_permission("care", READ, "a", "b"));
+    applied(&own, policy_apply("ada", POLICY));
+    applied(&own, policy_elapse(0));
+    applied(&own, policy_elapse(10)); /* the release is still pending */
+    put_record(&own, "p/1/a");
+    assert_int_equal(sr_store_control_changes(own.store), changes);
+    applied(&own, policy_elapse(100)); /* removes the hold, and the action */
+    assert_int_equal(sr_store_control_changes(own.store), changes + 2);
+}
+
+static void the_row_of_an_erasure_does_not_name_the_person(void **state)
+{
+    (void)state;
+    put_record(&own, "p/lovelace/a");
+    erase_completely(&own, "p/lovelace/");
+    LIST rows = rows_of(&own);
+    assert_null(memmem(rows.data, rows.size, "lovelace", strlen("lovelace")));
+}
+
+/* ---- Users ---- */
+
+static void a_password_in_one_cluster_does_not_undo_a_revocation_in_another(void **state)
+{
+    (void)state;
+    both(add_role("care"));
+    both(add_user("ann", "one"));
+    both(add_user("bob", "one"));
+    both(grant_role("ann", "care"));
+    applied(&other, revoke_role("ann", "care"));
+    applied(&other, delete_user("bob"));
+    later(&own);
+    applied(&own, set_password("ann", "two"));
+    applied(&own, set_password("bob", "two"));
+    assert_int_equal(merge_other().users, 2);
+    assert_string_equal(users_text(&own), "ann:two:");
+    assert_int_equal(merge_other().users, 0);
+}
+
+static void a_grant_does_not_apply_to_a_later_user_with_the_same_name(void **state)
+{
+    (void)state;
+    both(add_role("care"));
+    both(add_user("ann", "one"));
+    applied(&other, grant_role("ann", "care"));
+    later(&own);
+    applied(&own, delete_user("ann"));
+    applied(&own, add_user("ann", "two"));
+    merge_other();
+    assert_string_equal(users_text(&own), "ann:two:");
+}
+
+static void authentication_keeps_a_root(void **state)
+{
+    (void)state;
+    both(add_user("root", "one"));
+    both(grant_role("root", "root"));
+    applied(&own, enable_auth());
+    applied(&other, delete_user("root"));
+    merge_other();
+    assert_true(users_of(&own)->enabled);
+    assert_string_equal(users_text(&own), "root::root");
+}
+
+static const Strongroom__Command *random_user_command(uint64_t *seed)
+{
+    static const char *const names[] = {"a", "b", "c"};
+    const char *first = names[fixture_random(seed) % 3];
+    const char *second = names[fixture_random(seed) % 3];
+    const Strongroom__Command *commands[] = {add_user(first, second),
+                                             add_role(first),
+                                             grant_role(first, second),
+                                             grant_role(second, first),
+                                             grant_permission(first, READ, second, ""),
+                                             set_password(first, second),
+                                             delete_user(first),
+                                             delete_role(first),
+                                             revoke_role(first, second),
+                                             revoke_permission(first, second, "")};
+    return commands[fixture_random(seed) % (sizeof(commands) / sizeof(commands[0]))];
+}
+
+/* Returns the users, passwords, roles, and grants as a merged list without stamps. */
+static struct sr_buf access_of(struct fixture *fixture)
+{
+    static const Strongroom__AuthState none = STRONGROOM__AUTH_STATE__INIT;
+    struct sr_buf rows = {0};
+    sr_control_list_users(&none, users_of(fixture), &rows, &rows);
+    sr_control_merge(&rows);
+    return rows;
+}
+
+/* Asserts that @fixture has nothing whose newest row is a tombstone, and no grant without a role.
+ */
+static void assert_fails_closed(struct fixture *fixture, const struct sr_buf *all_rows)
+{
+    LIST access = access_of(fixture);
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index newest = sr_control_index_of(sr_buf_bytes(all_rows));
+    struct sr_reader reader = sr_reader_of(access.data, access.size);
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        assert_true(sr_bytes_equal(sr_control_index_find(&newest, row.id)->value, row.value));
+    }
+    const Strongroom__AuthState *users = users_of(fixture);
+    for (size_t i = 0; i < users->n_users; i++) {
+        for (size_t k = 0; k < users->users[i]->n_roles; k++) {
+            bool found = false;
+            (void)sr_users_find_role(users, users->users[i]->roles[k], &found);
+            assert_true(found);
+        }
+    }
+}
+
+/* Each round diverges from the last merge, so later rounds merge the results of merges. */
+static void any_two_histories_merge_to_the_same_valid_access(void **state)
+{
+    (void)state;
+    uint64_t seed = 1;
+    for (int round = 0; round < 60; round++) {
+        for (int i = 0; i < 16; i++) {
+            struct fixture *fixture = fixture_random(&seed) % 2 == 0 ? &own : &other;
+            later(fixture);
+            (void)apply(fixture, random_user_command(&seed)); /* it may be rejected */
+        }
+        LIST all = rows_of(&own);
+        LIST other_rows = rows_of(&other);
+        install_rows(&own, &other_rows, (struct sr_keys_point){0});
+        install_rows(&other, &all, (struct sr_keys_point){0});
+        sr_buf_append(&all, other_rows.data, other_rows.size);
+        sr_control_merge(&all);
+        assert_fails_closed(&own, &all);
+        LIST own_access = access_of(&own);
+        LIST other_access = access_of(&other);
+        assert_true(sr_bytes_equal(sr_buf_bytes(&own_access), sr_buf_bytes(&other_access)));
+        /* What follows from a merge is stamped with the next index, which no command may share. */
+        both(put_text("round", ""));
+    }
+}
+
+/* ---- Holds, pending actions, and indexes ---- */
+
+static void a_pending_release_does_not_apply_to_a_later_hold(void **state)
+{
+    (void)state;
+    both(place_hold("p/1/"));
+    both(place_hold("p/2/"));
+    applied(&other, release_hold("p/1/"));
+    applied(&other, release_hold("p/2/"));
+    later(&own);
+    Strongroom__Command *again = place_hold("p/1/");
+    again->policy->hold->reason = name_of("another case");
+    applied(&own, again);
+    merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->n_pending, 1);
+    assert_memory_equal(policy->pending[0]->release_hold->subject.data, "p/2/", 4);
+}
+
+static void actions_of_two_clusters_do_not_keep_a_common_id(void **state)
+{
+    (void)state;
+    both(place_hold("p/1/"));
+    both(place_hold("p/2/"));
+    applied(&own, release_hold("p/1/"));
+    applied(&other, release_hold("p/2/"));
+    merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->n_pending, 2);
+    assert_true(policy->pending[0]->id < policy->pending[1]->id);
+    apply_fails(&own, policy_decide("ada", 1, false), SR_API_ACTION_NOT_PENDING);
+}
+
+static void a_later_policy_and_a_released_hold_are_installed(void **state)
+{
+    (void)state;
+    both(place_hold("p/1/"));
+    applied(&other, release_hold("p/1/"));
+    applied(&other, policy_elapse(0));
+    applied(&other, policy_elapse(100));
+    applied(&other, policy_apply("ada", POLICY " auth.password_min_length=40"));
+    struct sr_control_installed installed = merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(installed.holds, 1);
+    assert_int_equal(policy->n_holds + policy->n_pending, 0);
+    assert_int_equal(policy->version, 2);
+    assert_int_equal(sr_policy_current(own.store)->auth.password_min_length, 40);
+}
+
+static Strongroom__Command *create_index(const char *field)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_CREATE_INDEX);
+    Strongroom__V1__IndexCreateRequest *request = commands_alloc(sizeof(*request));
+    strongroom__v1__index_create_request__init(request);
+    request->name = name_of("by-number");
+    request->keys = name_of("p/*/a");
+    request->field = name_of(field);
+    request->unique = true;
+    command->policy->create_index = request;
+    return command;
+}
+
+static void a_later_index_is_built_from_the_own_records(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    applied(&other, create_index("n"));
+    merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(sr_index_named(policy, "by-number")->state,
+                     STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+    assert_int_equal(apply(&own, encrypted(&own, put_text("p/2/a", "{\"n\":1}")))->error,
+                     SR_API_INDEX_DUPLICATE);
+}
+
+/* ---- Subjects ---- */
+
+static void erasures_requests_and_cancellations_are_repeated(void **state)
+{
+    (void)state;
+    static const char *const keys[] = {"p/erased/a", "p/hidden/a", "p/shown/a", "p/kept/a"};
+    for (size_t i = 0; i < 4; i++) {
+        put_record(&own, keys[i]);
+        put_record(&other, keys[i]);
+    }
+    both(hide("p/shown/"));
+    applied(&other, cancel("p/shown/"));
+    erase_completely(&other, "p/erased/");
+    applied(&other, hide("p/hidden/"));
+    merge_other();
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(live_records(keys[i]), i >= 2);
+    }
+    assert_false(subject_of("p/erased/").has_key);
+    assert_true(subject_of("p/hidden/").has_key && subject_of("p/hidden/").is_hidden);
+    put_record(&own, "p/erased/a"); /* the person returns, and the erasure is not repeated again */
+    merge_other();
+    assert_int_equal(live_records("p/erased/a"), 1);
+}
+
+static void the_key_of_an_erased_subject_without_records_is_destroyed(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    applied(&own, compact(applied(&own, del(delete_request("p/1/a", "")))));
+    applied(&own, compact(applied(&own, put_text("k", ""))));
+    fixture_finish_compaction(&own);
+    assert_true(subject_of("p/1/").has_key);
+    erase_completely(&other, "p/1/");
+    merge_other();
+    assert_false(subject_of("p/1/").has_key);
+}
+
+static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    put_record(&own, "p/2/a");
+    applied(&own, place_hold("p/1/"));
+    applied(&own, hide("p/2/"));
+    later(&other);
+    erase_completely(&other, "p/1/");
+    applied(&other, place_hold("p/2/"));
+    assert_int_equal(merge_other().held_erasures, 2);
+    assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
+}
+
+static void subject_keys_that_are_later_than_a_row_override_it(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    applied(&other, hide("p/1/"));
+    LIST rows = rows_of(&other);
+    install_rows(&own, &rows,
+                 (struct sr_keys_point){FIXTURE_CLUSTER, sr_store_applied_index(other.store)});
+    assert_int_equal(live_records("p/1/a"), 1);
+}
+
+static void a_row_with_the_value_of_another_name_is_rejected(void **state)
+{
+    (void)state;
+    struct sr_audit_origin origin = {0};
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(ROLE, role, name_of("care"));
+    LIST rows = {0};
+    sr_control_list_value(&value, &rows);
+    rows.data[1] ^= 1;
+    fixture_flush(&own);
+    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
+    OK(sr_control_install_open(own.store, sr_buf_bytes(&rows), &origin, &install, &failure));
+    assert_int_equal(sr_control_install_rules(install, own.store, &failure), SR_CORRUPT);
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, open_both, close_both)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(only_a_real_change_is_stamped),
+        TEST(the_row_of_an_erasure_does_not_name_the_person),
+        TEST(a_password_in_one_cluster_does_not_undo_a_revocation_in_another),
+        TEST(a_grant_does_not_apply_to_a_later_user_with_the_same_name),
+        TEST(authentication_keeps_a_root),
+        TEST(any_two_histories_merge_to_the_same_valid_access),
+        TEST(a_pending_release_does_not_apply_to_a_later_hold),
+        TEST(actions_of_two_clusters_do_not_keep_a_common_id),
+        TEST(a_later_policy_and_a_released_hold_are_installed),
+        TEST(a_later_index_is_built_from_the_own_records),
+        TEST(erasures_requests_and_cancellations_are_repeated),
+        TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
+        TEST(a_hold_prevents_the_erasure_of_another_cluster),
+        TEST(subject_keys_that_are_later_than_a_row_override_it),
+        TEST(a_row_with_the_value_of_another_name_is_rejected),
+    };
+    sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
