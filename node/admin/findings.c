@@ -15,6 +15,7 @@
 #include "node/cluster/member_health.h"
 #include "node/net/tls_revoked.h"
 #include "proto/member.h"
+#include "proto/pending_action.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -251,11 +252,7 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
         char id[NAME_BYTES];
         (void)snprintf(id, sizeof(id), "%" PRIu64, state->pending[i]->id);
         sr_findings_add(findings, &action_pending, id, "pending action %s will %s", id,
-                        state->pending[i]->n_clusters > 0         ? "delete data of another cluster"
-                        : state->pending[i]->drop_index[0] != 0   ? "drop a unique index"
-                        : state->pending[i]->release_hold != NULL ? "release a legal hold"
-                        : state->pending[i]->purge != NULL        ? "purge the history of a record"
-                                                                  : "weaken the policy");
+                        sr_action_kind_of(state->pending[i]).effect);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "node/admin/exposition.h"
 #include "proto/limits.h"
+#include "proto/pending_action.h"
 #include "storage/state/policy/policy_state.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
@@ -201,7 +202,7 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     long long adoptions = 0;
     for (size_t i = 0; i < state->n_pending; i++) {
-        adoptions += state->pending[i]->n_clusters > 0;
+        adoptions += state->pending[i]->kind_case == SR_ACTION_KIND(ADOPTION);
     }
     sr_exposition_single(page, "policy_version", "Version of the policy that this node follows.",
                          SR_FAMILY_GAUGE,

@@ -13,6 +13,7 @@
 #include "client/cli/policy/policy.h"
 #include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
+#include "proto/pending_action.h"
 
 /* Prints the first line of an action, and returns its JSON form. Takes ownership of @id. */
 static json_t *print_head(json_t *id, const char *kind, const char *requester, uint64_t left_ms)
@@ -29,52 +30,75 @@ static json_t *print_head(json_t *id, const char *kind, const char *requester, u
                      (json_int_t)left_ms);
 }
 
-static void print_named(const Strongroom__V1__PendingAction *action, const char *kind,
-                        ProtobufCBinaryData name, const char *reason)
+/* These add the details of one kind to @object, and print them. */
+
+static void print_named(json_t *object, const char *field, ProtobufCBinaryData name,
+                        const char *reason)
 {
-    json_t *object = print_head(json_integer((json_int_t)action->id), kind, action->requester,
-                                action->grace_period_ms - action->elapsed_ms);
-    json_t *details = text_to_json(json_object(), action->purge != NULL ? "key" : "subject",
+    json_t *details = text_to_json(json_object(), field,
                                    (struct strongroom_bytes){(const char *)name.data, name.len});
     text_to_json(details, "reason", strongroom_text(reason));
     if (!output_is_json()) {
         json_dumpf(details, stdout, JSON_EMBED);
+        printf("\n");
     }
     json_object_update_new(object, details);
-    output_result(object, "\n");
 }
 
+static void print_adoption(json_t *object, const Strongroom__V1__PendingAdoption *adoption)
+{
+    json_t *clusters = json_array();
+    const char *what = !adoption->forced  ? "the backups"
+                       : adoption->retire ? "the backups and all subject keys"
+                                          : "all subject keys";
+    for (size_t i = 0; i < adoption->n_clusters; i++) {
+        json_array_append_new(clusters, sr_json_id(adoption->clusters[i]));
+        output_result(NULL, "- %s of cluster %016" PRIx64 "\n", what, adoption->clusters[i]);
+    }
+    json_object_set_new(object, "clusters", clusters);
+}
+
+static bool print_policy(json_t *object, const Strongroom__V1__PolicyState *state,
+                         const Strongroom__V1__PolicyApplyRequest *request, struct sr_err *err)
+{
+    struct sr_policy policy;
+    json_t *changes = NULL;
+    if (sr_policy_unpack(request->settings, request->n_settings, &policy, err) == SR_OK) {
+        changes = policy_print_changes(state, &policy, err);
+    }
+    sr_policy_close(&policy);
+    json_object_set_new(object, "changes", changes);
+    return changes != NULL;
+}
+
+/* False, with @err: it has a policy that this version cannot read. */
 static bool print_action(const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PendingAction *action, struct sr_err *err)
 {
-    if (action->purge != NULL) {
-        print_named(action, "purge", action->purge->key, action->purge->reason);
-        return true;
+    json_t *object =
+        print_head(json_integer((json_int_t)action->id), sr_action_kind_of(action).name,
+                   action->requester, action->grace_period_ms - action->elapsed_ms);
+    bool is_readable = true;
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(POLICY):
+        is_readable = print_policy(object, state, action->policy, err);
+        break;
+    case SR_ACTION_KIND(ADOPTION):
+        print_adoption(object, action->adoption);
+        break;
+    case SR_ACTION_KIND(DROP_INDEX):
+        text_to_json(object, "index", strongroom_text(action->drop_index));
+        output_result(NULL, "- the unique index %s\n", action->drop_index);
+        break;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+        print_named(object, "subject", action->release_hold->subject, action->release_hold->reason);
+        break;
+    case SR_ACTION_KIND(PURGE):
+        print_named(object, "key", action->purge->key, action->purge->reason);
+        break;
+    default:
+        break;
     }
-    if (action->release_hold != NULL) {
-        print_named(action, "release", action->release_hold->subject, action->release_hold->reason);
-        return true;
-    }
-    json_t *object = print_head(json_integer((json_int_t)action->id),
-                                action->n_clusters > 0 ? "adoption" : "policy", action->requester,
-                                action->grace_period_ms - action->elapsed_ms);
-    json_t *details = action->n_clusters > 0 ? json_array() : NULL;
-    const char *what = !action->forced  ? "the backups"
-                       : action->retire ? "the backups and all subject keys"
-                                        : "all subject keys";
-    for (size_t i = 0; i < action->n_clusters; i++) {
-        json_array_append_new(details, sr_json_id(action->clusters[i]));
-        output_result(NULL, "- %s of cluster %016" PRIx64 "\n", what, action->clusters[i]);
-    }
-    if (details == NULL) {
-        struct sr_policy policy;
-        if (sr_policy_unpack(action->settings, action->n_settings, &policy, err) == SR_OK) {
-            details = policy_print_changes(state, &policy, err);
-        }
-        sr_policy_close(&policy);
-    }
-    bool is_readable = details != NULL;
-    json_object_set_new(object, action->n_clusters > 0 ? "clusters" : "changes", details);
     output_result(object, "%s", "");
     return is_readable;
 }
@@ -89,26 +113,13 @@ static void print_erasure(void *count, const Strongroom__HiddenSubject *hidden)
                   "%s", "");
 }
 
-static void print_drop(const Strongroom__V1__PendingAction *action)
-{
-    json_t *object = print_head(json_integer((json_int_t)action->id), "drop", action->requester,
-                                action->grace_period_ms - action->elapsed_ms);
-    output_result(text_to_json(object, "index", strongroom_text(action->drop_index)),
-                  "- the unique index %s\n", action->drop_index);
-}
-
 static int list(struct command_context *ctx)
 {
     const Strongroom__V1__PolicyGetResponse *policy =
         policy_fetch(command_remote(ctx), false, &ctx->err);
     bool is_readable = policy != NULL;
     for (size_t i = 0; is_readable && i < policy->state->n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = policy->state->pending[i];
-        if (*action->drop_index != 0) {
-            print_drop(action);
-        } else {
-            is_readable = print_action(policy->state, action, &ctx->err);
-        }
+        is_readable = print_action(policy->state, policy->state->pending[i], &ctx->err);
     }
     if (!is_readable) {
         return sr_remote_fail(&ctx->remote, &ctx->err);

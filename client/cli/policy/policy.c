@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/pending_action.h"
 #include "storage/policy/diff.h"
 
 #define POLL_MS  100
@@ -163,7 +164,7 @@ static int diff(json_t *changes, uint64_t version)
 static uint64_t pending_policy(const Strongroom__V1__PolicyState *state)
 {
     for (size_t i = 0; i < state->n_pending; i++) {
-        if (state->pending[i]->n_settings > 0) {
+        if (state->pending[i]->kind_case == SR_ACTION_KIND(POLICY)) {
             return state->pending[i]->id;
         }
     }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/pending_action.h"
 #include "storage/state/control/install_internal.h"
 #include "storage/state/index/build.h"
 #include "storage/state/policy/retention_edit.h"
@@ -145,15 +146,22 @@ static bool still_applies(const struct sr_control_install *install,
                           const Strongroom__V1__PendingAction *action)
 {
     const struct sr_control_index *rows = &install->merged;
-    if (action->n_settings > 0) {
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(POLICY):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(POLICY), (struct sr_bytes){0});
-    }
-    if (action->release_hold != NULL) {
+    case SR_ACTION_KIND(RELEASE_HOLD):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(HOLD),
                                      sr_bytes_from(action->release_hold->subject));
+    case SR_ACTION_KIND(DROP_INDEX):
+        return sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
+                                     sr_bytes_of(action->drop_index));
+    case SR_ACTION_KIND(ADOPTION):
+    case SR_ACTION_KIND(PURGE):
+        return true; /* their objects have no rows */
+    default:
+        break;
     }
-    return action->drop_index[0] == 0 || sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
-                                                               sr_bytes_of(action->drop_index));
+    return false;
 }
 
 static int compare_actions(const void *a, const void *b)
@@ -165,7 +173,7 @@ static int compare_actions(const void *a, const void *b)
 
 /* Actions of two clusters can have one ID. Neither keeps it, or a confirmation could carry out the
  * one that was not reviewed. The new IDs are above all that a source can have assigned, as in
- * inherit_actions of policy_command.c. */
+ * sr_pending_inherit. */
 static void assign_ids(Strongroom__V1__PolicyState *state, uint64_t now_ms)
 {
     bool is_shared[SR_PENDING_ACTIONS_MAX] = {0};

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/pending_action.h"
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_table.h"
 
@@ -36,31 +37,6 @@ static void append_range(struct sr_buf *name, const char *role, ProtobufCBinaryD
     append_part(name, sr_bytes_of(role));
     append_part(name, sr_bytes_from(key));
     append_part(name, sr_bytes_from(range_end));
-}
-
-/* An action is named by what it changes. Its number would not do: two clusters assign the same
- * numbers, and a merge could then keep two pending policies. */
-static void append_action(struct sr_buf *name, const Strongroom__V1__PendingAction *action)
-{
-    if (action->n_settings > 0) {
-        sr_buf_append_text(name, "policy");
-    } else if (action->release_hold != NULL) {
-        sr_buf_append_text(name, "release ");
-        append_part(name, sr_bytes_from(action->release_hold->subject));
-    } else if (action->purge != NULL) {
-        sr_buf_append_text(name, "purge ");
-        append_part(name, sr_bytes_from(action->purge->key));
-    } else if (action->drop_index[0] != 0) {
-        sr_buf_append_text(name, "drop ");
-        append_part(name, sr_bytes_of(action->drop_index));
-    } else {
-        sr_buf_append_text(name, "adopt ");
-        sr_buf_append_u8(name, action->retire != 0);
-        sr_buf_append_u8(name, action->forced != 0);
-        for (size_t i = 0; i < action->n_clusters; i++) {
-            sr_buf_append_u64(name, action->clusters[i]);
-        }
-    }
 }
 
 /* False: @value lacks a part of its name. */
@@ -103,7 +79,9 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
         sr_buf_append_u64(name, value->revocation);
         return true;
     case SR_CONTROL_KIND(PENDING):
-        append_action(name, value->pending);
+        /* Its ID would not do: two clusters assign the same ones, and a merge could then keep two
+         * pending policies. */
+        sr_action_append_object(value->pending, name);
         return true;
     case SR_CONTROL_KIND(INDEX):
         sr_buf_append_text(name, value->index->name);

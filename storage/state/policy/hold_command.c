@@ -4,8 +4,10 @@
  */
 #include "storage/state/policy/hold_command.h"
 
+#include "base/check.h"
 #include "proto/command.h"
 #include "proto/internal_key.h"
+#include "proto/pending_action.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/apply_internal.h"
@@ -70,21 +72,27 @@ int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command,
     return sr_change_end(&change, err);
 }
 
-struct sr_bytes sr_hold_action_name(const Strongroom__V1__PendingAction *action)
+static bool is_purge(const Strongroom__V1__PendingAction *action)
 {
-    return action->purge != NULL          ? sr_bytes_from(action->purge->key)
-           : action->release_hold != NULL ? sr_bytes_from(action->release_hold->subject)
-                                          : (struct sr_bytes){0};
+    sr_check(action->kind_case == SR_ACTION_KIND(PURGE) ||
+             action->kind_case == SR_ACTION_KIND(RELEASE_HOLD));
+    return action->kind_case == SR_ACTION_KIND(PURGE);
+}
+
+/* Returns the key of a purge, or the subject of a release. */
+static struct sr_bytes name_of(const Strongroom__V1__PendingAction *action)
+{
+    return sr_bytes_from(is_purge(action) ? action->purge->key : action->release_hold->subject);
 }
 
 void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__PendingAction *action)
 {
     struct sr_audit_description *description = &store->apply_context->audit.description;
-    struct sr_bytes name = sr_hold_action_name(action);
-    if (action->purge != NULL) {
+    struct sr_bytes name = name_of(action);
+    if (is_purge(action)) {
         sr_audit_detail_text(description, "purge", action->purge->reason);
         sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, name, (struct sr_bytes){0});
-    } else if (action->release_hold != NULL) {
+    } else {
         sr_audit_detail_text(description, "release_hold", action->release_hold->reason);
         sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT, name);
     }
@@ -103,14 +111,14 @@ static int find_history(struct sr_view *view, struct sr_bytes key, int64_t *ret_
 int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
                          struct sr_err *err)
 {
-    struct sr_bytes name = sr_hold_action_name(action);
+    struct sr_bytes name = name_of(action);
     const Strongroom__V1__LegalHold *hold = sr_hold_of(step->next, name);
-    *step->error = check_request(name, action->purge != NULL ? action->purge->reason
-                                                             : action->release_hold->reason);
+    *step->error = check_request(name, is_purge(action) ? action->purge->reason
+                                                        : action->release_hold->reason);
     if (*step->error != SR_API_NONE) {
         return SR_OK;
     }
-    if (action->purge == NULL) {
+    if (!is_purge(action)) {
         *step->error =
             hold != NULL && hold->subject.len == name.size ? SR_API_NONE : SR_API_SUBJECT_NOT_HELD;
         return SR_OK;
@@ -129,14 +137,14 @@ int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingA
     if (*step->error != SR_API_NONE) {
         return SR_OK;
     }
-    if (action->purge == NULL) {
-        sr_retention_release(&step->edit, step->next, sr_hold_action_name(action));
+    if (!is_purge(action)) {
+        sr_retention_release(&step->edit, step->next, name_of(action));
         return SR_OK;
     }
     sr_audit_keys_add(&step->change->store->apply_context->audit.description.keys, SR_AUDIT_DELETE,
-                      sr_hold_action_name(action), (struct sr_bytes){0});
+                      name_of(action), (struct sr_bytes){0});
     struct sr_change change = *step->change; /* its revision ends before the state is installed */
-    sr_change_purge(&change, SR_PURGE_KEY, sr_hold_action_name(action), action->purge_revision);
+    sr_change_purge(&change, SR_PURGE_KEY, name_of(action), action->purge->revision);
     SR_TRY(sr_change_end(&change, err));
     /* Otherwise, a Range or a Watch at an earlier revision would still return the versions. */
     return sr_compact(change.store, change.hash, sr_change_revision(&change), err);

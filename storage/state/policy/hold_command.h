@@ -22,8 +22,6 @@ struct sr_hold_step {
 int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command, char *requester,
                   struct sr_err *err);
 
-/* Returns the subject that @action releases, or the key that it purges. Empty for other actions. */
-struct sr_bytes sr_hold_action_name(const Strongroom__V1__PendingAction *action);
 /* Adds the name and the reason of a release or purge to the command's audit entry. */
 void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__PendingAction *action);
 /* Sets the error if the release or purge @action is not possible now. */

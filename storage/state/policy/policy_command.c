@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which actions must wait, and carries them out (decision 0151).
- *
- *    requested   is carried out at once, unless it weakens protection
- *    pending     is carried out after a confirmation, or when the grace period expires;
- *                is dropped by a cancellation, or when another policy is applied
+ * Applies the commands that change the policy record. Each is carried out at once, unless it
+ * weakens protection. Then it becomes a pending action (storage/state/pending/pending_list.h).
  */
 #include "storage/state/policy/policy_command.h"
 
@@ -21,6 +18,7 @@
 #include "storage/state/backup/related.h"
 #include "storage/state/index/build.h"
 #include "storage/state/kv/response.h"
+#include "storage/state/pending/pending_list.h"
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/policy_effects.h"
@@ -43,8 +41,9 @@ struct step {
     const Strongroom__Command *command;
     const struct sr_policy *current; /* the defaults if there is none */
     Strongroom__V1__PolicyState next;
-    Strongroom__V1__PendingAction *pending[SR_PENDING_ACTIONS_MAX];
-    Strongroom__V1__PendingAction added;
+    struct sr_pending_list pending;
+    Strongroom__V1__PendingAdoption adoption; /* these two are for an action that is added */
+    Strongroom__V1__PendingPurge purge;
     struct sr_index_editor *indexes;
     uint64_t *revoked;       /* owned; NULL unless the command adds revocations */
     struct sr_policy policy; /* the one that is requested or carried out, and its settings */
@@ -97,52 +96,28 @@ static void describe_action(const struct step *step, const char *operation,
     struct sr_audit_description *description = name_entry(step, operation);
     sr_audit_detail(description, "action", "%" PRIu64, action->id);
     sr_audit_detail_text(description, "requester", action->requester);
-    if (action->drop_index[0] != 0) {
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(DROP_INDEX):
         sr_audit_detail_text(description, "drop_index", action->drop_index);
-    }
-    sr_hold_action_describe(step->store, action);
-    for (size_t i = 0; i < action->n_clusters; i++) {
-        sr_audit_detail(description, "adopt", "%016" PRIx64, action->clusters[i]);
-    }
-    if (action->n_clusters > 0) {
-        sr_audit_detail(description, "retire", "%d", action->retire != 0);
-        sr_audit_detail(description, "forced", "%d", action->forced != 0);
-    }
-}
-
-/* ---- The list ---- */
-
-static Strongroom__V1__PendingAction *find_action(const struct step *step, uint64_t id)
-{
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        if (step->pending[i]->id == id) {
-            return step->pending[i];
+        break;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+    case SR_ACTION_KIND(PURGE):
+        sr_hold_action_describe(step->store, action);
+        break;
+    case SR_ACTION_KIND(ADOPTION):
+        for (size_t i = 0; i < action->adoption->n_clusters; i++) {
+            sr_audit_detail(description, "adopt", "%016" PRIx64, action->adoption->clusters[i]);
         }
+        sr_audit_detail(description, "retire", "%d", action->adoption->retire != 0);
+        sr_audit_detail(description, "forced", "%d", action->adoption->forced != 0);
+        break;
+    case SR_ACTION_KIND(POLICY): /* the caller adds its differences, which can need more entries */
+    default:
+        break;
     }
-    return NULL;
 }
 
-static Strongroom__V1__PendingAction *find_policy(const struct step *step)
-{
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        if (step->pending[i]->n_settings > 0) {
-            return step->pending[i];
-        }
-    }
-    return NULL;
-}
-
-/* @action may be NULL. */
-static void remove_action(struct step *step, const Strongroom__V1__PendingAction *action)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        if (step->pending[i] != action) {
-            step->pending[kept++] = step->pending[i];
-        }
-    }
-    step->next.n_pending = kept;
-}
+/* ---- Requests ---- */
 
 static char *requester_of(struct step *step)
 {
@@ -152,34 +127,21 @@ static char *requester_of(struct step *step)
     return command->actor[0] != 0 ? command->actor : step->user;
 }
 
-/* Returns the new action, or NULL with step->error if the list is full. */
-static Strongroom__V1__PendingAction *add_action(struct step *step)
+/* Makes @wanted wait. Returns the new action, or NULL with step->error if the list is full. */
+static Strongroom__V1__PendingAction *add_action(struct step *step,
+                                                 Strongroom__V1__PendingAction wanted)
 {
-    const Strongroom__Command *command = step->command;
-    Strongroom__V1__PendingAction *action = &step->added;
-    if (step->next.n_pending == SR_PENDING_ACTIONS_MAX) {
+    wanted.requester = requester_of(step);
+    wanted.time_ms = step->command->wall_ms;
+    wanted.grace_period_ms = step->current->erasure.grace_period_ms;
+    Strongroom__V1__PendingAction *action = sr_pending_add(&step->pending, &wanted);
+    if (action == NULL) {
         step->error = SR_API_TOO_MANY_PENDING;
         return NULL;
     }
-    strongroom__v1__pending_action__init(action);
-    action->id = step->pending_id = ++step->next.last_id;
-    action->requester = requester_of(step);
-    action->time_ms = command->wall_ms;
-    action->grace_period_ms = step->current->erasure.grace_period_ms;
-    step->pending[step->next.n_pending++] = action;
+    step->pending_id = action->id;
     step->is_changed = true;
     return action;
-}
-
-/* The new cluster may lack the last cancellations and requests of its predecessor. So the periods
- * restart, and the IDs jump ahead like revisions. */
-static void inherit_actions(Strongroom__V1__PolicyState *state, uint64_t now_ms)
-{
-    state->last_id = state->last_id > now_ms ? state->last_id : now_ms;
-    for (size_t i = 0; i < state->n_pending; i++) {
-        state->pending[i]->elapsed_ms = 0;
-        state->pending[i]->is_counting = false;
-    }
 }
 
 /* ---- Carrying out ---- */
@@ -223,39 +185,54 @@ static int change_catalog(struct step *step, Strongroom__BackupChange__ChangeCas
     return sr_backup_apply(step->store, step->change->hash, &change, &step->error, step->err);
 }
 
-/* The state may have changed since the request, so this can set step->error. */
-static int carry_out(struct step *step, const Strongroom__V1__PendingAction *action,
-                     const char *operation)
+static int run_adoption(struct step *step, const Strongroom__V1__PendingAction *action)
 {
-    remove_action(step, action);
-    describe_action(step, operation, action);
-    if (action->drop_index[0] != 0) {
-        step->error = sr_index_drop(step->indexes, action->drop_index);
-        return SR_OK;
-    }
-    if (action->n_clusters > 0) {
-        Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
-        adopt.cluster_id = action->clusters;
-        adopt.n_cluster_id = action->n_clusters;
-        adopt.retire = action->retire;
-        adopt.forced = action->forced;
-        adopt.forced_until_ms = action->time_ms; /* that cluster may have run since */
-        return change_catalog(step,
-                              action->forced ? STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
-                                             : STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE,
-                              adopt);
-    }
-    if (action->release_hold != NULL || action->purge != NULL) {
-        return sr_hold_action_run(&step->holds, action, step->err);
-    }
-    if (!load(step, action->settings, action->n_settings) ||
+    Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
+    adopt.cluster_id = action->adoption->clusters;
+    adopt.n_cluster_id = action->adoption->n_clusters;
+    adopt.retire = action->adoption->retire;
+    adopt.forced = action->adoption->forced;
+    adopt.forced_until_ms = action->time_ms; /* that cluster may have run since */
+    return change_catalog(step,
+                          adopt.forced ? STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
+                                       : STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE,
+                          adopt);
+}
+
+static int run_policy(struct step *step, const Strongroom__V1__PendingAction *action,
+                      const char *operation)
+{
+    if (!load(step, action->policy->settings, action->policy->n_settings) ||
         (step->error = sr_policy_check_effects(step->store, step->current, &step->policy)) !=
             SR_API_NONE) {
         return SR_OK;
     }
     SR_TRY(replace_policy(step));
-    describe_action(step, operation, action);
+    describe_action(step, operation, action); /* the effects have had entries of their own */
     return describe_version(step, operation);
+}
+
+/* The state may have changed since the request, so this can set step->error. */
+static int carry_out(struct step *step, const Strongroom__V1__PendingAction *action,
+                     const char *operation)
+{
+    sr_pending_remove(&step->pending, action);
+    describe_action(step, operation, action);
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(POLICY):
+        return run_policy(step, action, operation);
+    case SR_ACTION_KIND(ADOPTION):
+        return run_adoption(step, action);
+    case SR_ACTION_KIND(DROP_INDEX):
+        step->error = sr_index_drop(step->indexes, action->drop_index);
+        return SR_OK;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+    case SR_ACTION_KIND(PURGE):
+        return sr_hold_action_run(&step->holds, action, step->err);
+    default:
+        break;
+    }
+    return sr_err_set(step->err, SR_INTERNAL, "a pending action has no kind");
 }
 
 /* ---- Commands ---- */
@@ -266,7 +243,7 @@ static int apply_init(struct step *step, const Strongroom__V1__PolicyApplyReques
 {
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     if (step->next.epoch > 0 && sr_policy_needs_init(step->store, &step->next)) {
-        inherit_actions(&step->next, step->command->wall_ms);
+        sr_pending_inherit(&step->next, step->command->wall_ms);
     }
     if (step->next.version == 0) {
         if (load(step, request->settings, request->n_settings)) {
@@ -289,21 +266,19 @@ static int apply_init(struct step *step, const Strongroom__V1__PolicyApplyReques
 static bool is_same_policy(const struct step *step, const Strongroom__V1__PendingAction *action)
 {
     struct sr_policy pending;
-    bool is_same = sr_policy_unpack(action->settings, action->n_settings, &pending,
+    bool is_same = sr_policy_unpack(action->policy->settings, action->policy->n_settings, &pending,
                                     &(struct sr_err){0}) == SR_OK &&
                    sr_policy_compare(&pending, &step->policy, NULL, NULL) == SR_POLICY_SAME;
     sr_policy_close(&pending);
     return is_same;
 }
 
-static int request_policy(struct step *step)
+static int request_policy(struct step *step, Strongroom__V1__PendingAction wanted)
 {
-    Strongroom__V1__PendingAction *action = add_action(step);
+    const Strongroom__V1__PendingAction *action = add_action(step, wanted);
     if (action == NULL) {
         return SR_OK;
     }
-    action->settings = step->settings.request.settings;
-    action->n_settings = step->settings.request.n_settings;
     describe_action(step, "pending.request", action);
     return describe_policy(step);
 }
@@ -311,7 +286,8 @@ static int request_policy(struct step *step)
 static int apply_policy(struct step *step, const Strongroom__V1__PolicyApplyRequest *request)
 {
     struct sr_audit_description *description = name_entry(step, "policy.apply");
-    const Strongroom__V1__PendingAction *earlier = find_policy(step);
+    Strongroom__V1__PendingAction wanted = SR_ACTION(POLICY, policy, &step->settings.request);
+    const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
     if (!load(step, request->settings, request->n_settings)) {
         return SR_OK;
     }
@@ -327,9 +303,9 @@ static int apply_policy(struct step *step, const Strongroom__V1__PolicyApplyRequ
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    remove_action(step, earlier);
+    sr_pending_remove(&step->pending, earlier);
     if (order == SR_POLICY_WEAKER && step->current->erasure.grace_period_ms > 0) {
-        SR_TRY(request_policy(step));
+        SR_TRY(request_policy(step, wanted));
     } else {
         if (order != SR_POLICY_SAME) {
             SR_TRY(replace_policy(step));
@@ -346,13 +322,13 @@ static int decide(struct step *step, const Strongroom__V1__PendingActionRequest 
                   bool confirms)
 {
     const char *operation = confirms ? "pending.confirm" : "pending.cancel";
-    const Strongroom__V1__PendingAction *action = find_action(step, request->id);
+    const Strongroom__V1__PendingAction *action = sr_pending_by_id(&step->pending, request->id);
     struct sr_audit_description *description = name_entry(step, operation);
     int status = SR_OK;
     if (action == NULL) {
         step->error = SR_API_ACTION_NOT_PENDING;
     } else if (!confirms) {
-        remove_action(step, action);
+        sr_pending_remove(&step->pending, action);
         describe_action(step, operation, action);
     } else if (sr_policy_may_confirm(step->store, action->requester, step->command->actor)) {
         status = carry_out(step, action, operation);
@@ -379,16 +355,7 @@ static int advance_erasures(struct step *step, uint64_t elapsed_ms)
 
 static int apply_elapse(struct step *step, uint64_t elapsed_ms)
 {
-    const Strongroom__V1__PendingAction *due = NULL;
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        Strongroom__V1__PendingAction *action = step->pending[i];
-        uint64_t left_ms = action->grace_period_ms - action->elapsed_ms;
-        if (action->is_counting) {
-            action->elapsed_ms += elapsed_ms < left_ms ? elapsed_ms : left_ms;
-        }
-        action->is_counting = true;
-        due = due == NULL && action->elapsed_ms == action->grace_period_ms ? action : due;
-    }
+    const Strongroom__V1__PendingAction *due = sr_pending_elapse(&step->pending, elapsed_ms);
     SR_TRY(advance_erasures(step, elapsed_ms));
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     audit->skip_entry = due == NULL;
@@ -454,28 +421,15 @@ static int remove_dictionary(struct step *step,
     return SR_OK;
 }
 
-/* Returns the pending purge or release of @name, or NULL. */
-static const Strongroom__V1__PendingAction *find_named(const struct step *step,
-                                                       struct sr_bytes name, bool is_purge)
-{
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        if ((step->pending[i]->purge != NULL) == is_purge &&
-            sr_bytes_equal(sr_hold_action_name(step->pending[i]), name)) {
-            return step->pending[i];
-        }
-    }
-    return NULL;
-}
-
-static int place_hold(struct step *step, const Strongroom__V1__HoldRequest *request)
+static int place_hold(struct step *step, Strongroom__V1__HoldRequest *request)
 {
     SR_TRY(sr_hold_place(&step->holds, step->command, requester_of(step), step->err));
-    const Strongroom__V1__PendingAction *release =
-        find_named(step, sr_bytes_from(request->subject), false);
+    Strongroom__V1__PendingAction of_subject = SR_ACTION(RELEASE_HOLD, release_hold, request);
+    const Strongroom__V1__PendingAction *release = sr_pending_like(&step->pending, &of_subject);
     struct sr_audit_description *description = name_entry(step, "policy.hold");
     sr_audit_describe(description, &request->base);
     if (release != NULL && step->error == SR_API_NONE) {
-        remove_action(step, release);
+        sr_pending_remove(&step->pending, release);
         sr_audit_detail(description, "canceled_action", "%" PRIu64, release->id);
     }
     return SR_OK;
@@ -493,43 +447,49 @@ static int request_named(struct step *step, const char *operation,
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    const Strongroom__V1__PendingAction *earlier =
-        find_named(step, sr_hold_action_name(&wanted), wanted.purge != NULL);
-    wanted.purge_revision = step->holds.record_revision;
-    if (earlier != NULL && earlier->purge_revision != wanted.purge_revision) {
+    const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
+    bool is_purge = wanted.kind_case == SR_ACTION_KIND(PURGE);
+    if (is_purge) {
+        wanted.purge->revision = step->holds.record_revision;
+    }
+    /* The record has changed, so the new request covers more versions than the earlier one. */
+    if (is_purge && earlier != NULL && earlier->purge->revision != wanted.purge->revision) {
         sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
-        remove_action(step, earlier);
+        sr_pending_remove(&step->pending, earlier);
         earlier = NULL;
     }
     if (earlier != NULL) {
         step->pending_id = earlier->id;
     } else if (step->current->erasure.grace_period_ms == 0) {
         return sr_hold_action_run(&step->holds, &wanted, step->err);
-    } else if (add_action(step) != NULL) {
-        step->added.release_hold = wanted.release_hold;
-        step->added.purge = wanted.purge;
-        step->added.purge_revision = wanted.purge_revision;
+    } else {
+        (void)add_action(step, wanted);
     }
     sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
     return SR_OK;
 }
 
+static int request_purge(struct step *step, const Strongroom__V1__PurgeRequest *request)
+{
+    strongroom__v1__pending_purge__init(&step->purge);
+    step->purge.key = request->key;
+    step->purge.reason = request->reason;
+    return request_named(step, "policy.purge", SR_ACTION(PURGE, purge, &step->purge));
+}
+
 static void request_adoption(struct step *step, const Strongroom__BackupAdopt *adopt)
 {
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = step->pending[i];
-        if (action->n_clusters == adopt->n_cluster_id && action->retire == adopt->retire &&
-            action->forced == adopt->forced &&
-            memcmp(action->clusters, adopt->cluster_id, action->n_clusters * sizeof(uint64_t)) ==
-                0) {
-            step->pending_id = action->id;
-        }
-    }
-    if (step->pending_id == 0 && add_action(step) != NULL) {
-        step->added.clusters = adopt->cluster_id;
-        step->added.n_clusters = adopt->n_cluster_id;
-        step->added.retire = adopt->retire;
-        step->added.forced = adopt->forced;
+    strongroom__v1__pending_adoption__init(&step->adoption);
+    step->adoption.clusters = adopt->cluster_id;
+    step->adoption.n_clusters = adopt->n_cluster_id;
+    step->adoption.retire = adopt->retire;
+    step->adoption.forced = adopt->forced;
+    Strongroom__V1__PendingAction wanted = SR_ACTION(ADOPTION, adoption, &step->adoption);
+    const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
+    if (earlier != NULL) {
+        step->pending_id = earlier->id;
+    } else {
+        (void)add_action(step, wanted);
     }
 }
 
@@ -560,21 +520,19 @@ static int apply_adoption(struct step *step, Strongroom__BackupAdopt adopt)
 static void drop_index(struct step *step, char *name)
 {
     const Strongroom__V1__IndexStatus *index = sr_index_named(&step->next, name);
-    const Strongroom__V1__PendingAction *earlier = NULL;
-    for (size_t i = 0; index != NULL && i < step->next.n_pending; i++) {
-        earlier = strcmp(step->pending[i]->drop_index, name) == 0 ? step->pending[i] : earlier;
-    }
+    Strongroom__V1__PendingAction wanted = SR_ACTION(DROP_INDEX, drop_index, name);
+    const Strongroom__V1__PendingAction *earlier =
+        index != NULL ? sr_pending_like(&step->pending, &wanted) : NULL;
     sr_audit_detail_text(name_entry(step, "index.drop"), "name", name);
     if (index == NULL || !index->unique || step->current->erasure.grace_period_ms == 0 ||
         index->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
-        remove_action(step, earlier);
+        sr_pending_remove(&step->pending, earlier);
         step->error = sr_index_drop(step->indexes, name);
     } else if (earlier != NULL) {
         step->pending_id = earlier->id;
         describe_action(step, "pending.request", earlier);
-    } else if (add_action(step) != NULL) {
-        step->added.drop_index = name;
-        describe_action(step, "pending.request", &step->added);
+    } else if (add_action(step, wanted) != NULL) {
+        describe_action(step, "pending.request", &step->pending.added);
     }
 }
 
@@ -623,10 +581,9 @@ static int dispatch(struct step *step)
         return place_hold(step, change->hold);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD) {
         return request_named(step, "policy.release_hold",
-                             (Strongroom__V1__PendingAction){.release_hold = change->release_hold});
+                             SR_ACTION(RELEASE_HOLD, release_hold, change->release_hold));
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE) {
-        return request_named(step, "policy.purge",
-                             (Strongroom__V1__PendingAction){.purge = change->purge});
+        return request_purge(step, change->purge);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         return apply_elapse(step, change->elapse);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY) {
@@ -684,11 +641,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                         .next = *old,
                         .holds = {.change = change, .next = &step.next, .error = &step.error},
                         .err = err};
-    step.next.pending = step.pending;
-    step.next.n_pending = 0;
-    for (size_t i = 0; i < old->n_pending; i++) {
-        step.pending[step.next.n_pending++] = old->pending[i];
-    }
+    sr_pending_open(&step.pending, &step.next);
     step.indexes = sr_index_editor_new(store, &step.next);
     SR_TRY(dispatch(&step));
     if (step.error == SR_API_NONE) {
@@ -702,7 +655,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
 int sr_policy_restart_actions(struct sr_store *store, uint64_t now_ms, struct sr_err *err)
 {
     SR_SHARED Strongroom__V1__PolicyState *state = sr_system_record_copy(store, SR_SYSTEM_POLICY);
-    inherit_actions(state, now_ms);
+    sr_pending_inherit(state, now_ms);
     return state->version > 0 ? sr_policy_state_install(store, *state, err) : SR_OK;
 }
 

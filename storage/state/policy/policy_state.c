@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "proto/message.h"
+#include "proto/pending_action.h"
 #include "proto/subject.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/control/stamp.h"
@@ -29,6 +30,28 @@ static bool are_valid(Strongroom__V1__PolicySetting *const *settings, size_t cou
     return status == SR_OK;
 }
 
+static bool is_valid_action(const Strongroom__V1__PendingAction *action)
+{
+    if (action->elapsed_ms > action->grace_period_ms) {
+        return false;
+    }
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(POLICY):
+        return action->policy->n_settings > 0 &&
+               are_valid(action->policy->settings, action->policy->n_settings);
+    case SR_ACTION_KIND(ADOPTION):
+        return action->adoption->n_clusters > 0;
+    case SR_ACTION_KIND(DROP_INDEX):
+        return action->drop_index[0] != 0;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+    case SR_ACTION_KIND(PURGE):
+        return true; /* checked again when they are carried out */
+    default:
+        break;
+    }
+    return false;
+}
+
 int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
                           struct sr_err *err)
 {
@@ -41,13 +64,7 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
                     state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
                     are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = state->pending[i];
-        is_valid = action->elapsed_ms <= action->grace_period_ms &&
-                   (action->n_settings > 0) + (action->n_clusters > 0) +
-                           (action->drop_index[0] != 0) + (action->release_hold != NULL) +
-                           (action->purge != NULL) ==
-                       1 &&
-                   are_valid(action->settings, action->n_settings);
+        is_valid = is_valid_action(state->pending[i]);
     }
     for (size_t i = 0; is_valid && i < state->n_indexes; i++) {
         is_valid = sr_index_is_valid(state->indexes[i]);

@@ -5,13 +5,18 @@
  * The two stores apply some commands together, and then diverge. Both have one generation, so the
  * log index orders their changes: `later` puts a store's next changes above all of the other's.
  */
+#include <sys/stat.h>
+
 #include "base/log.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/snapshot/snapshot.h"
 #include "storage/state/auth/users_command.h"
 #include "storage/state/auth/users_state.h"
 #include "storage/state/control/install.h"
+#include "storage/state/control/stamp.h"
 #include "storage/state/control/values.h"
 #include "storage/state/index/build.h"
+#include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 #include "tests/unit/storage/user_commands.h"
@@ -166,6 +171,78 @@ static void the_row_of_an_erasure_does_not_name_the_person(void **state)
     erase_completely(&own, "p/lovelace/");
     LIST rows = rows_of(&own);
     assert_null(memmem(rows.data, rows.size, "lovelace", strlen("lovelace")));
+}
+
+/* ---- Snapshots and backups ---- */
+
+#define MANY_ROWS 40000 /* they need several chunks */
+
+static void stamp_many_erasures(struct fixture *fixture)
+{
+    for (uint32_t i = 0; i < MANY_ROWS; i++) {
+        uint8_t id[SR_SUBJECT_ID_BYTES] = {0};
+        sr_put_u32(id, i);
+        sr_control_stamp_erasure(fixture->store, id);
+    }
+    applied(fixture, put_text("k", ""));
+}
+
+static void a_snapshot_has_the_rows_of_its_point(void **state)
+{
+    (void)state;
+    static char dir[128];
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_writer *writer = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    applied(&own, add_user("ann", "one"));
+    stamp_many_erasures(&own);
+    LIST expected = rows_of(&own);
+    uint64_t changes = sr_store_control_changes(own.store);
+    fixture_path(&own, "staged", dir);
+    assert_int_equal(mkdir(dir, 0700), 0);
+    struct sr_snapshot_writer_options options = {.dir = dir,
+                                                 .keyring = own.keyring,
+                                                 .cluster_id = FIXTURE_CLUSTER,
+                                                 .member_id = FIXTURE_MEMBER};
+    OK(sr_snapshot_reader_open(own.store, &reader, &failure));
+    OK(sr_snapshot_writer_open(&options, &writer, &failure));
+    applied(&own, delete_user("ann"));
+    fixture_flush(&own);
+    while (!chunk.last) {
+        OK(sr_snapshot_reader_next(reader, &chunk, &failure));
+        OK(sr_snapshot_writer_put(writer, &chunk, &failure));
+    }
+    OK(sr_snapshot_writer_finish(writer, &failure));
+    sr_snapshot_writer_close(writer);
+    sr_snapshot_reader_close(reader);
+    own.options.dir = dir;
+    fixture_reopen(&own);
+    LIST actual = rows_of(&own);
+    assert_true(sr_bytes_equal(sr_buf_bytes(&actual), sr_buf_bytes(&expected)));
+    assert_int_equal(sr_store_control_changes(own.store), changes);
+}
+
+static uint64_t rows_in_backup_since(int64_t since)
+{
+    struct sr_archive_info info;
+    fixture_flush(&own);
+    LIST archive = archive_incremental(&own, since, 0, &info);
+    OK(archive_verify(sr_buf_bytes(&archive), &info, &failure));
+    return info.control_rows;
+}
+
+/* A change of a row has no revision of its own, so it may follow the backup of its revision. */
+static void an_incremental_backup_has_the_rows_from_its_first_revision_on(void **state)
+{
+    (void)state;
+    int64_t first = applied(&own, put_text("k", ""));
+    stamp_many_erasures(&own);
+    applied(&own, add_role("care"));
+    int64_t last = applied(&own, put_text("k", ""));
+    applied(&own, put_text("k", ""));
+    assert_int_equal(rows_in_backup_since(first), MANY_ROWS + 1);
+    assert_int_equal(rows_in_backup_since(last - 1), 1);
+    assert_int_equal(rows_in_backup_since(last), 0);
 }
 
 /* ---- Users ---- */
@@ -447,6 +524,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_a_real_change_is_stamped),
         TEST(the_row_of_an_erasure_does_not_name_the_person),
+        TEST(a_snapshot_has_the_rows_of_its_point),
+        TEST(an_incremental_backup_has_the_rows_from_its_first_revision_on),
         TEST(a_password_in_one_cluster_does_not_undo_a_revocation_in_another),
         TEST(a_grant_does_not_apply_to_a_later_user_with_the_same_name),
         TEST(authentication_keeps_a_root),

@@ -134,7 +134,9 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
 
     assert_true(sr_subjects_are_destroyed(fixture->store->subjects, epoch));
     fixture_ok(sr_snapshot_reader_seek(reader, &(struct sr_snapshot_position){0}, &err), &err);
-    fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+    for (int i = 0; i < 2; i++) { /* the header and the control rows precede the keys */
+        fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+    }
     assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
     sr_snapshot_reader_close(reader);
     fixture->options.dir = dir;

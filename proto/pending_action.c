@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists the kinds of pending actions.
+ */
+#include "proto/pending_action.h"
+
+struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *action)
+{
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(POLICY):
+        return (struct sr_action_kind){"policy", "weaken the policy"};
+    case SR_ACTION_KIND(ADOPTION):
+        return (struct sr_action_kind){"adoption", "delete data of another cluster"};
+    case SR_ACTION_KIND(DROP_INDEX):
+        return (struct sr_action_kind){"drop", "drop a unique index"};
+    case SR_ACTION_KIND(RELEASE_HOLD):
+        return (struct sr_action_kind){"release", "release a legal hold"};
+    case SR_ACTION_KIND(PURGE):
+        return (struct sr_action_kind){"purge", "purge the history of a record"};
+    default:
+        break;
+    }
+    return (struct sr_action_kind){"unknown", "do what only a later version knows"};
+}
+
+void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct sr_buf *out)
+{
+    sr_buf_append_u8(out, (uint8_t)action->kind_case);
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(ADOPTION):
+        sr_buf_append_u8(out, action->adoption->retire != 0);
+        sr_buf_append_u8(out, action->adoption->forced != 0);
+        for (size_t i = 0; i < action->adoption->n_clusters; i++) {
+            sr_buf_append_u64(out, action->adoption->clusters[i]);
+        }
+        break;
+    case SR_ACTION_KIND(DROP_INDEX):
+        sr_buf_append_text(out, action->drop_index);
+        break;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+        sr_buf_append(out, action->release_hold->subject.data, action->release_hold->subject.len);
+        break;
+    case SR_ACTION_KIND(PURGE):
+        sr_buf_append(out, action->purge->key.data, action->purge->key.len);
+        break;
+    case SR_ACTION_KIND(POLICY): /* there is only one */
+    default:
+        break;
+    }
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Describes the kinds of pending actions (decision 0151), for all code that lists or compares them.
+ *
+ * An action of an unknown kind, which a client can get from a later version, is never taken for
+ * another. All functions are pure.
+ */
+#ifndef SR_PROTO_PENDING_ACTION_H
+#define SR_PROTO_PENDING_ACTION_H
+
+#include "proto/message.h"
+#include "proto/policy.pb-c.h"
+
+#define SR_ACTION_KIND(KIND) STRONGROOM__V1__PENDING_ACTION__KIND_##KIND
+#define SR_ACTION(KIND, field, value)                                                              \
+    SR_ONEOF(Strongroom__V1__PendingAction, STRONGROOM__V1__PENDING_ACTION, kind, KIND_##KIND,     \
+             field, value)
+
+struct sr_action_kind {
+    const char *name;   /* as `strongroom pending list` prints it */
+    const char *effect; /* completes "the action will ..." */
+};
+
+/* Returns the kind of @action, which is "unknown" if this version has none for it. */
+struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *action);
+
+/* Appends to @out what identifies the object that @action changes: the number of its kind u8, and
+ * its key, subject, index, or clusters. At most one action is pending for each object. */
+void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct sr_buf *out);
+
+#endif
