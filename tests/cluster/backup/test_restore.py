@@ -19,6 +19,7 @@ from harness.admin import wait_blocked, wait_unready
 from harness.audit import cluster as audited
 from harness.audit.cluster import now
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes, write
+from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, wait_announced
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
@@ -113,6 +114,7 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
     first, *others = backed_up.nodes
     write(backed_up.cluster, 0, 2)
     backed_up.wait_backed_up()
+    wait_announced(backed_up.target, first.stored_cluster_id())
     cluster_ids = {first.stored_cluster_id()}
     backed_up.end()
     for _ in range(2):
@@ -231,6 +233,7 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     backed_up.wait_backed_up()
     cluster.put("k/last", "1")
     revision = backed_up.wait_backed_up()
+    wait_announced(backed_up.target, node.stored_cluster_id())
     backed_up.end()
     work = node.data_dir.with_name(node.data_dir.name + ".restoring")
 
@@ -341,10 +344,10 @@ def test_changes_of_users_after_the_full_backup_are_restored(tmp_path):
         cluster.etcdctl("user", "add", "current", "--no-password")
         write(cluster, 2, 1)
         deployment.wait_backed_up()
-        for options, users in (((), ["current"]), (("--at", str(before)), []), (("--at", str(before), "--old-users"), ["former"])):
+        for options in (), ("--at", str(before)):
             assert restore_new_cluster(deployment, *options).returncode == 0
             deployment.start()
-            assert cluster.etcdctl("user", "list").stdout.split() == users
+            assert cluster.etcdctl("user", "list").stdout.split() == ["current"]
 
 
 def access(cluster):
@@ -378,8 +381,8 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
         run("user delete leaver", "user revoke-role ann billing", "role delete obsolete", "role revoke-permission care revoked/ --prefix",
             "role grant-permission care read narrowed/ --prefix", "role revoke-permission care person/ --prefix --erase", "user passwd ann",
             password="second")
-        narrowed = access(cluster)
-        run("user add intruder --no-password", "user grant-role intruder root", "role grant-permission billing read k/ --prefix")
+        run("user add joiner --no-password", "user grant-role joiner root", "role grant-permission billing read k/ --prefix")
+        latest = access(cluster)
         if newest == "without a revision":
             for _ in range(2):  # the first backup may have started before the changes
                 known = set(deployment.target.glob("*/incremental/*.srm"))
@@ -396,15 +399,17 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
             shutil.rmtree(next(deployment.target.glob("*/incremental")))
 
         restored = restore_new_cluster(deployment, "--at", str(point))
-        assert "1 users, 5 grants, and 1 passwords" in restored.stdout, restored.stdout + restored.stderr
+        assert "later changes: 11 of users and roles, 0 of the policy" in restored.stdout, restored.stdout + restored.stderr
         deployment.start()
-        assert access(cluster) == narrowed != before and not can_log_in("first") and not can_log_in("second")
+        assert access(cluster) == latest != before and not can_log_in("first") and can_log_in("second")
 
-        archive = max(deployment.target.glob("*/full/*.srm" if newest == "full" else "*/incremental/*.srm")).with_suffix(".sra")
-        archive.write_bytes(archive.read_bytes()[::-1])
+        # The records need only the full backup of the point. Without the later ones, access returns only with consent.
+        manifests = [max(deployment.target.glob("*/full/*.srm"))] if newest == "full" else deployment.target.glob("*/incremental/*.srm")
+        for archive in (manifest.with_suffix(".sra") for manifest in manifests):
+            archive.write_bytes(archive.read_bytes()[::-1])
         rejected = restore_new_cluster(deployment, "--at", str(point))
-        assert rejected.returncode == 1 and "edited" in rejected.stderr and "--old-users" in rejected.stderr
-        assert "repeat any deletions" in restore_new_cluster(deployment, "--at", str(point), "--old-users").stdout
+        assert "edited" in rejected.stdout
+        assert accept_losses(rejected, UNREADABLE_BACKUPS).returncode == 0
         deployment.start()
         assert access(cluster) == before and can_log_in("first")
 
@@ -442,11 +447,11 @@ def test_users_that_change_between_writes_are_restored(tmp_path, is_audited):
         deployment.wait_backed_up()
         change_user("delete", "ann")
         assert restored_users() == ["bob"]
-        assert restored_users("--at", point, "--old-users") == ["ann"]
+        assert restored_users("--at", point) == ["bob"]
 
 
 @pytest.mark.parametrize("stops_within", [False, True])
-def test_old_users_keep_the_authentication_of_the_restored_records(tmp_path, stops_within):
+def test_a_restore_within_a_backup_keeps_authentication_enabled(tmp_path, stops_within):
     deployment = BackedUpCluster(tmp_path, size=1)
     with contextlib.closing(deployment.cluster) as cluster:
         cluster.pki.client("unknown")
@@ -456,7 +461,6 @@ def test_old_users_keep_the_authentication_of_the_restored_records(tmp_path, sto
         for name in "root", "app":
             cluster.strongroom("user", "add", name, "--no-password")
             cluster.strongroom("user", "grant-role", name, "root")
-        before = time_between_writes()
         cluster.strongroom("auth", "enable")
         cluster.put("a", "1")
         point = cluster.revision() if stops_within else time_between_writes()
@@ -466,16 +470,15 @@ def test_old_users_keep_the_authentication_of_the_restored_records(tmp_path, sto
         away.rename(deployment.target)
         cluster.start()
         deployment.wait_backed_up()
-        restored = restore_new_cluster(deployment, "--at", point, "--old-users")
+        restored = restore_new_cluster(deployment, "--at", point)
         assert restored.returncode == 0, restored.stderr
         deployment.start()
         assert cluster.etcdctl("get", "a").stdout.split() == ["a", "1"]
         assert "user name is empty" in cluster.strongroom("get", "a", client="unknown", check=False).stderr
-        assert re.search(r"`auth enable` since (\S+)", restored.stdout)[1] < before
 
 
 @pytest.mark.parametrize("kind", ["incremental", "full", "only full"])
-def test_a_backup_with_the_records_of_a_time_adds_no_later_users(tmp_path, kind):
+def test_a_restore_to_a_time_has_the_latest_users(tmp_path, kind):
     deployment = BackedUpCluster(tmp_path, size=1)
     cluster, node = deployment.cluster, deployment.nodes[0]
 
@@ -505,5 +508,4 @@ def test_a_backup_with_the_records_of_a_time_adds_no_later_users(tmp_path, kind)
         assert restored.returncode == 0, restored.stderr
         deployment.start()
         assert cluster.etcdctl("get", "a").stdout.split() == ["a", "1"]
-        assert ("those of a later backup" in restored.stdout + restored.stderr) == (kind == "only full")
-        assert cluster.etcdctl("user", "list").stdout.split() == ["app", *["late"] * (kind == "only full"), "root"]
+        assert cluster.etcdctl("user", "list").stdout.split() == ["app", "late", "root"]

@@ -8,7 +8,7 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.audit.report_cluster import add_users, as_ann
 from harness.backup.restore import BackedUpCluster
-from harness.backup.takeover import SERVED_SINCE, accept_losses
+from harness.backup.takeover import SERVED_SINCE, accept_losses, wait_announced
 from harness.erasure.cluster import restore_new_cluster
 from harness.settings import configure
 
@@ -50,17 +50,17 @@ def test_a_restore_to_before_authentication_was_disabled(tmp_path):
             cluster.strongroom(*line.split())
         back_up(deployment)
         restore(deployment, "--at", point)
-        assert cluster.strongroom("user", "list").stdout.split() == ["app", "root"]
-        assert cluster.strongroom("user", "get", "root").stdout.split() == ["root"]
+        assert cluster.strongroom("user", "list").stdout.split() == ["app"]
         Report(cluster, "--until", moment).expect_no("access", "disabled")
+        Report(cluster, "--since", audited.now()).expect("access", "attention", "Authentication was disabled")
 
 
 def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):
     deployment = BackedUpCluster(tmp_path, 1, standbys=1)
     primary, standby = deployment.nodes
     with contextlib.closing(deployment.cluster) as cluster:
-        def has_access():
-            return (as_ann(cluster, "put", "b", "x").returncode == 0,
+        def has_access(password="right"):
+            return (as_ann(cluster, "put", "b", "x", password=password).returncode == 0,
                     cluster.strongroom("get", "mark", client="root", check=False).returncode == 0)
 
         cluster.pki.client("root")
@@ -68,6 +68,7 @@ def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):
         add_users(cluster)
         point, original = back_up(deployment), primary.stored_cluster_id()
         assert has_access() == (True, True)
+        wait_announced(deployment.target, original)
         failover.replicate(cluster)
         primary.kill()
         failover.wait_leaderless([standby])
@@ -79,10 +80,10 @@ def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):
         cluster.strongroom("cluster", "reload")
         cluster.wait_revoked()
         back_up(deployment)
+        wait_announced(deployment.target, standby.stored_cluster_id())
         standby.kill()
         cluster.nodes = [primary]
-        for options, access in ((), (False, False)), (("--old-users",), (True, False)):
-            restored = accept_losses(restore_new_cluster(deployment, "--cluster", original, "--at", point, *options), SERVED_SINCE)
-            assert restored.returncode == 0, restored.stderr
-            deployment.start()
-            assert has_access() == access
+        restored = accept_losses(restore_new_cluster(deployment, "--cluster", original, "--at", point), SERVED_SINCE)
+        assert restored.returncode == 0, restored.stderr
+        deployment.start()
+        assert has_access() == (False, False) and has_access("another") == (True, False)

@@ -183,7 +183,7 @@ def one_incremental_backup(deployment):
     deployment.wait_backed_up()
 
 
-def test_old_users_keeps_the_holds_of_both_times_and_no_canceled_purge(deployment):
+def test_a_restore_to_an_earlier_point_has_the_latest_holds_and_no_canceled_purge(deployment):
     cluster, node = start(deployment)
     put(node, KEY.encode(), b"rest")
     purge = run(cluster, "purge", KEY, "--reason", "mistake")[0]["pending_id"]
@@ -194,10 +194,11 @@ def test_old_users_keeps_the_holds_of_both_times_and_no_canceled_purge(deploymen
     cluster.strongroom("pending", "cancel", str(purge))
     request_and_confirm(cluster, "hold", "release", "person/2/")
     run(cluster, "hold", "place", "person/3/", "--reason", "case 18")
+    put(node, b"lock", b"")
     deployment.wait_backed_up()
     deployment.policy_options = []
-    restore(deployment, "--at", str(point), "--old-users")
-    assert ([one["subject"] for one in run(cluster, "hold", "list")], run(cluster, "pending", "list")) == (["person/2/", "person/3/"], [])
+    restore(deployment, "--at", str(point))
+    assert ([one["subject"] for one in run(cluster, "hold", "list")], run(cluster, "pending", "list")) == (["person/3/"], [])
 
 
 def test_a_restore_within_a_backup_repeats_an_earlier_purge(deployment):

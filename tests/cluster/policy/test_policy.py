@@ -354,7 +354,6 @@ def test_a_restore_has_the_newest_policy(protected):
     earlier, later = policies
     assert restore() == (policies[later], ["policy"])
     assert restore("--at", earlier) == (policies[later], ["policy"])
-    assert restore("--at", earlier, "--old-users") == (policies[earlier], [])
     new, pending = restore("--new-policy")
     assert (new["settings"]["auth.password_min_length"], pending) == ("12", [])
 

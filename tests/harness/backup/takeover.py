@@ -11,6 +11,7 @@ JUST_STOPPED = "a file was changed in the last minute"
 SERVED_SINCE = "has served since"
 TAKEN_OVER_SINCE = "has taken over since"
 LATER_BACKUPS = "has later backups"
+UNREADABLE_BACKUPS = "that cannot be read: their changes"
 
 
 def wait_announced(target, cluster_id):

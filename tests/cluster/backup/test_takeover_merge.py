@@ -1,0 +1,269 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a restore and a recovery have the latest users, holds, and erasures of every source that they can trust,
+and nothing of any other (docs/operations/takeovers.md)."""
+
+import contextlib
+import json
+import shutil
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.auth.tls import connect
+from harness.backup.recover import RecoverySource, backdate, move, recover
+from harness.backup.restore import listing
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses, wait_announced
+from harness.cluster import wait_for
+from harness.command import cli_json, findings
+from harness.erasure.cluster import PATTERN, records, status
+from harness.settings import reload
+
+NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
+
+
+@pytest.fixture
+def site(tmp_path):
+    """One node with subjects, the default grace period, and the administrators app and root."""
+    made = Site(tmp_path)
+    made.first.subjects, made.first.grace_period_ms, made.first.administrators = [PATTERN], None, ["root", "app"]
+    made.cluster.pki.client("root")
+    yield made
+    made.close()
+
+
+def run(cluster, *lines, **options):
+    for line in lines:
+        cluster.strongroom(*line.split(), **options)
+
+
+def back_up_changes(cluster, targets=slice(None)):
+    """A change of users or holds need not have a revision, but the backup of a later write includes it."""
+    cluster.put("mark", "x")
+    Site.back_up(cluster, targets)
+
+
+def hide(cluster, number):
+    run(cluster, f"erase person/{number}/ --reason request --yes")
+
+
+def erase(cluster, number):
+    """Destroys the subject's key. The erasure may then still wait for the wipe of an earlier cluster."""
+    hide(cluster, number)
+    run(cluster, f"erase person/{number}/ --confirm --reason checked --yes --wait 0", client="root", check=False)
+    assert number not in hidden(cluster) + readable(cluster)
+
+
+def users(cluster):
+    return cluster.strongroom("user", "list").stdout.split()
+
+
+def holds(cluster):
+    return [hold["subject"] for hold in cli_json(cluster, "hold", "list")]
+
+
+def hidden(cluster):
+    return sorted(int(one.subject.split(b"/")[1]) for one in status(cluster.nodes[0]).hidden)
+
+
+def readable(cluster, **options):
+    return [int(key.split(b"/")[1]) for key in records(cluster.nodes[0], **options) if key.startswith(b"person/")]
+
+
+def merged(result):
+    """Returns the counts of newer rows that are not 0."""
+    assert result.returncode == 0, result.stdout + result.stderr
+    return {kind: count for kind, count in findings(result).get("merged", {}).items() if kind != "type" and count}
+
+
+# ---- The source's own later changes ----
+
+def test_a_restore_from_the_older_of_two_targets_has_the_changes_at_the_other(site):
+    site.add_target("second")
+    site.run()
+    run(site.cluster, "user add leaver --no-password", "user add stayer --no-password", "put person/1/notes a")
+    site.back_up(site.cluster)
+    with unreachable(site.target):
+        run(site.cluster, "user delete leaver", "hold place person/1/ --reason case", "put bed/7 taken")
+        site.back_up(site.cluster, slice(1, None))
+        site.first.kill()
+    new = site.spare()
+    assert merged(accept_losses(site.restore_on(new, "-o", "json"), LATER_BACKUPS)) == {"users": 1, "holds": 1}
+    new.start()
+    assert (users(new), holds(new), new.get("bed/7")) == (["stayer"], ["person/1/"], "free")
+
+
+def test_a_restore_within_a_backup_keeps_an_earlier_deletion_of_a_user(site):
+    site.run()
+    run(site.cluster, "user add leaver --no-password", "user add stayer --no-password")
+    back_up_changes(site.cluster)
+    with unreachable(site.target):  # so that one backup has all that follows
+        run(site.cluster, "user delete leaver", "put bed/7 taken")
+        point = site.cluster.revision()
+        site.cluster.put("bed/7", "cleaned")
+        assert site.first.stop() == 0  # a backup ends at the last flush
+    site.cluster.start()
+    site.back_up(site.cluster)
+    site.first.kill()
+    new = site.spare()
+    done = site.restore_on(new, "--at", str(point))
+    assert done.returncode == 0, done.stdout + done.stderr
+    new.start()
+    assert (users(new), new.get("bed/7")) == (["stayer"], "taken")
+
+
+def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(site):
+    cluster, node = site.cluster, site.first
+    audited.configure([node])
+    site.run()
+    run(cluster, "user add leaver --no-password", "user add stayer --no-password", *(f"put person/{i}/notes {NOTES}" for i in range(1, 6)))
+    before = cluster.revision()
+    hide(cluster, 3)
+    hide(cluster, 4)
+    assert node.stop() == 0
+    stale = RecoverySource(node)
+    stale.data_dir = shutil.copytree(node.data_dir, site.path / "stale")
+    backdate(stale.data_dir)
+
+    cluster.start()
+    hide(cluster, 1)
+    erase(cluster, 2)
+    run(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
+        "index create ward --keys person/*/notes --field ward")
+    cluster.pki.client("stolen")
+    stolen = cluster.tls_context("stolen", alpn=())
+    assert connect(stolen, node.client_port)
+    cluster.pki.make("revoke", cluster.pki.path("stolen.crt"))
+    reload(node, {"client.tls.crl": cluster.pki.path("ca.crl")})
+    cluster.wait_revoked()
+    cluster.put("bed/7", "taken")
+    site.back_up(cluster)
+    last, old = cluster.revision(), node.stored_cluster_id()
+    node.kill()
+
+    def assert_has_the_changes(new):
+        assert (users(new), holds(new), hidden(new), new.get("bed/7")) == (["stayer"], ["person/4/"], [1], "free")
+        assert readable(new) == readable(new, revision=before) == [3, 4, 5]
+        assert NOTES not in new.strongroom("history", "person/2/notes", "--values", check=False).stdout
+        assert sorted(one["key"] for one in cli_json(new, "find", "ward", "east")) == [f"person/{i}/notes" for i in (3, 4, 5)]
+        audited.verify(new)
+
+    move(node, "recovered")  # the new configuration has no revocation list
+    rejected = recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json")
+    assert [f"{LATER_BACKUPS}, up to revision {last}:" in loss for loss in losses(rejected)] == [True]
+    assert merged(accept_losses(rejected, LATER_BACKUPS)) == {"users": 1, "policy": 1, "holds": 1, "revocations": 1, "erasures": 5}
+    cluster.start()
+    assert_has_the_changes(cluster)
+    assert not connect(stolen, node.client_port)
+    entries = [str(entry) for entry in audited.search(cluster) if entry["operation"] == "restore.merge"]
+    assert len(entries) == 9 and all(old in entry for entry in entries), entries
+
+    site.back_up(cluster)
+    wait_announced(site.target, node.stored_cluster_id())
+    node.kill()
+    restored = site.restored()
+    assert_has_the_changes(restored)
+    run(restored, "erase person/1/ --cancel --reason mistake --yes")
+    assert readable(restored) == [1, 3, 4, 5]
+
+
+# ---- Later clusters ----
+
+def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site):
+    site.run()
+    run(site.cluster, "user add leaver --no-password", *(f"put person/{i}/notes {NOTES}" for i in range(1, 5)))
+    site.back_up(site.cluster)
+    point, original = site.cluster.revision(), site.first.stored_cluster_id()
+    site.first.kill()
+    second = site.restored()
+    second.pki.client("root")
+    hide(second, 2)
+    erase(second, 3)
+    run(second, "hold place person/1/ --reason case", "user delete leaver", "user add joiner --no-password", "put bed/7 taken")
+    site.back_up(second)
+    second.nodes[0].kill()
+
+    third = site.spare()
+    rejected = site.restore_on(third, "--cluster", original, "--at", str(point), "-o", "json")
+    assert merged(accept_losses(rejected, SERVED_SINCE)) == {"users": 2, "holds": 1, "erasures": 3}
+    third.start()
+    assert (users(third), holds(third), hidden(third), third.get("bed/7")) == (["joiner"], ["person/1/"], [2], "free")
+    assert readable(third) == readable(third, revision=point) == [1, 4]
+
+
+def assert_adds_no_user(site, untrusted, *other_losses):
+    """Restores the first cluster, although the target has backups of the cluster with the ID untrusted."""
+    new = site.spare()
+    rejected = site.restore_on(new, "--cluster", site.first.stored_cluster_id())
+    assert any(f"has backups of cluster {untrusted} {UNREADABLE_BACKUPS}" in loss for loss in losses(rejected)), rejected.stdout
+    assert "nothing shows that their signer" in rejected.stdout
+    done = accept_losses(rejected, UNREADABLE_BACKUPS, *other_losses)
+    assert done.returncode == 0 and "merged" not in done.stdout, done.stdout + done.stderr
+    new.start()
+    assert users(new) == []
+
+
+def test_the_backups_of_an_unrelated_cluster_add_no_user(site):
+    """Whoever can write to the target, and knows the public recovery key, can make these."""
+    site.run()
+    site.first.kill()
+    (site.path / "unrelated").mkdir()
+    unrelated = Site(site.path / "unrelated")
+    with contextlib.closing(unrelated):
+        unrelated.first.backup["recovery_keys"] = [site.public_key]
+        unrelated.run()
+        run(unrelated.cluster, "user add intruder --no-password")
+        back_up_changes(unrelated.cluster)
+    forged = unrelated.first.stored_cluster_id()
+    shutil.copytree(unrelated.target / forged, site.target / forged)
+    [genuine], [own] = (site.target / "generations").iterdir(), (unrelated.target / "generations").glob(f"*-{forged}")
+    shutil.copy(own, genuine.with_name(f"{genuine.name.split('-')[0]}-{2:016x}-{0:016x}-{forged}"))
+    assert_adds_no_user(site, forged)
+
+
+def test_a_successor_that_no_takeover_key_has_signed_adds_no_user(site):
+    listed_key, (other_key, other_public) = site.key, site.new_key("other")
+    site.first.backup["recovery_keys"].append(other_public)
+    site.first.takeover_keys = [site.public_key]
+    site.run()
+    site.first.kill()
+    site.key = other_key
+    second = site.restored("no takeover key")
+    run(second, "user add intruder --no-password")
+    back_up_changes(second)
+    second.nodes[0].kill()
+    site.key = listed_key
+    assert_adds_no_user(site, second.nodes[0].stored_cluster_id(), SERVED_SINCE)
+
+
+# ---- What causes a backup ----
+
+def test_an_idle_cluster_with_a_pending_action_uploads_no_backup(site):
+    def archives():
+        return set(site.target.glob("*/*/*.sra"))
+
+    def left_ms():
+        [action] = cli_json(site.cluster, "pending", "list")
+        return action["left_ms"]
+
+    site.run()
+    run(site.cluster, "put person/1/notes a", "purge person/1/notes --reason mistake")
+    back_up_changes(site.cluster)
+    stored, first_ms = archives(), left_ms()
+
+    def has_advanced():
+        """Keeps the last listing before the grace period advanced, so that no backup of the setup counts."""
+        nonlocal stored
+        latest = archives()
+        if left_ms() < first_ms:
+            return True
+        stored = latest
+        return False
+    wait_for(has_advanced, "the grace period to advance")
+    for _ in range(4):  # several intervals of incremental backups
+        known = listing(site.target / "heartbeats").keys()
+        wait_for(lambda known=known: listing(site.target / "heartbeats").keys() - known, "a heartbeat")
+    assert archives() == stored
+
+    run(site.cluster, "user add joiner --no-password")
+    wait_for(lambda: archives() - stored, "a backup of the new user")
