@@ -480,11 +480,12 @@ class Cluster:
         path.write_text(json.dumps(wanted, default=str))
         result = json.loads(self.strongroom("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
         second = next((name for name in self.administrators() if name != client), None) if "pending" in result else None
-        if "pending" in result and second is None:
+        if "pending" in result:
             result["version"] += 1  # when the grace period ends
-        elif "pending" in result:
-            result = json.loads(self.strongroom("pending", "confirm", str(result["pending"]), "--json", nodes=nodes,
-                                                client=second).stdout)
+        if second is not None:
+            done = self.strongroom("pending", "confirm", str(result["pending"]), "--json", nodes=nodes, client=second, check=False)
+            assert done.returncode == 0 or "no such action is pending" in done.stderr, done.stderr  # a short one can end first
+            result = json.loads(done.stdout) if done.returncode == 0 else result
         if "cluster.administrators" in changes:
             client = next(self.administrators(), None)
         for node in nodes if client else []:

@@ -51,8 +51,12 @@ def test_a_restore_to_before_authentication_was_disabled(tmp_path):
         back_up(deployment)
         restore(deployment, "--at", point)
         assert cluster.strongroom("user", "list").stdout.split() == ["app"]
+        restored = audited.now()
+        Report(cluster, "--since", restored).expect("access", "attention", "Authentication is disabled")
+        for line in ("user add root --no-password", "user grant-role root root", "auth enable"):
+            cluster.strongroom(*line.split())
         Report(cluster, "--until", moment).expect_no("access", "disabled")
-        Report(cluster, "--since", audited.now()).expect("access", "attention", "Authentication was disabled")
+        Report(cluster, "--since", restored).expect("access", "attention", "Authentication was disabled")
 
 
 def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):

@@ -204,7 +204,7 @@ def assert_adds_no_user(site, untrusted, *other_losses):
 
 
 def test_the_backups_of_an_unrelated_cluster_add_no_user(site):
-    """Whoever can write to the target, and knows the public recovery key, can make these."""
+    """An attacker needs only write access to the target, and the public recovery key, to store these."""
     site.run()
     site.first.kill()
     (site.path / "unrelated").mkdir()
@@ -216,7 +216,8 @@ def test_the_backups_of_an_unrelated_cluster_add_no_user(site):
         back_up_changes(unrelated.cluster)
     forged = unrelated.first.stored_cluster_id()
     shutil.copytree(unrelated.target / forged, site.target / forged)
-    [genuine], [own] = (site.target / "generations").iterdir(), (unrelated.target / "generations").glob(f"*-{forged}")
+    [genuine] = site.target.glob(f"generations/*-{site.first.stored_cluster_id()}")
+    [own] = unrelated.target.glob(f"generations/*-{forged}")
     shutil.copy(own, genuine.with_name(f"{genuine.name.split('-')[0]}-{2:016x}-{0:016x}-{forged}"))
     assert_adds_no_user(site, forged)
 

@@ -10,9 +10,9 @@ from harness.audit import cluster as audited
 from harness.backup.disasters import undo_takeover
 from harness.backup.recover import RecoverySource, recover
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
-from harness.backup.takeover import losses, wait_announced
+from harness.backup.takeover import SERVED_SINCE, accept_losses, losses, wait_announced
 from harness.cluster import free_port, wait_for
-from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
+from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, wait_complete
 from harness.failover import EXIT_SUPERSEDED, call, new_decision, promote, rejected_promotion, step, wait_leaderless
 from harness.runbook import Runbook, blocks
 
@@ -163,11 +163,17 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
     promoted.cluster.strongroom("hold", "place", "person/1/", "--reason", "case 17")
     put(standby, b"later", b"")
     promoted.wait_backed_up()
+    wait_announced(promoted.target, standby.stored_cluster_id())
     standby.kill()
     old = primary.stored_cluster_id()
     shutil.rmtree(primary.data_dir)
     promoted.cluster.nodes = [primary]
     restored = promoted.restore("--rehearsal", "--cluster", old, "--at", promoted.before)
+    assert restored.returncode == 0, restored.stderr
+    assert records(promoted.start()) == {b"person/1/notes": b"right"}
+    assert "case 17" not in promoted.cluster.strongroom("hold", "list").stdout  # a rehearsal reads only its source
+
+    restored = accept_losses(restore_new_cluster(promoted, "--cluster", old, "--at", promoted.before), SERVED_SINCE)
     assert restored.returncode == 0, restored.stderr
     assert records(promoted.start()) == {b"person/1/notes": b"right"}
     assert "case 17" in promoted.cluster.strongroom("hold", "list").stdout
