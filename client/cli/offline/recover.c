@@ -158,7 +158,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(best->store);
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(best->store);
     char text[SR_GENERATION_TEXT_BYTES];
-    if (recover->rehearsal_ms != 0 || membership->rehearsal != NULL) {
+    if (membership->rehearsal != NULL) {
         return SR_OK; /* a copy of a rehearsal is one too */
     }
     sr_policy_cache_refresh(&recover->old_policy, best->store);
@@ -176,6 +176,10 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
         .policy_ms = best->written_ms,
         .policy = has_policy ? &recover->old_policy.policy : NULL};
     SR_TRY(takeover_read_keys(takeover, recover->ctx, NULL, &recover->err));
+    if (recover->rehearsal_ms != 0) {
+        takeover_rehearse(takeover, recover->config, &parent);
+        return SR_OK;
+    }
     if (sr_generation_is_higher(&recover->newest, &parent.generation)) {
         parent.superseded_by = recover->newest;
         losses_add(&takeover->losses, NULL,

@@ -366,7 +366,7 @@ static void read_later_backups(struct restore *restore)
                                        .keyring_count = list_keyrings(restore, keyrings),
                                        .skipped_index = restored_index(restore),
                                        .reached_index = restored_index(restore)};
-    if (plan->newest->body->index > source.skipped_index) {
+    if (plan->newest->body->index > source.skipped_index || plan->unreadable > 0) {
         takeover_read_source(&restore->takeover, &source, restore->source.settings.url);
     }
 }
@@ -380,14 +380,17 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
         .generation = generation != NULL ? *generation : sr_generation_first(plan->cluster_id),
         .revision = plan->newest_revision,
         .index = plan->newest->body->index,
-        .is_restored = true,
+        /* Another target may have the rows that are corrupt at this one. */
+        .has_rows = restore->takeover.losses.count == 0,
         .keyring = keyring.recovery_private != NULL ? &keyring : NULL,
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
         .policy_ms = plan->newest->body->started_ms,
         .policy = read_old_policy(restore) ? &restore->old_policy : NULL};
-    /* Another target may have the rows that are corrupt at this one. */
-    parent.index = restore->takeover.losses.count == 0 ? parent.index : 0;
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
+    if (restore->rehearsal_ms != 0) {
+        takeover_rehearse(&restore->takeover, restore->config, &parent);
+        return SR_OK;
+    }
     return takeover_plan(&restore->takeover, ctx, restore->config, restore->destination.owner,
                          &parent, &restore->err);
 }
@@ -405,9 +408,7 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
 {
     SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
     read_later_backups(restore);
-    if (restore->rehearsal_ms == 0) {
-        SR_TRY(plan_takeover(ctx, restore));
-    }
+    SR_TRY(plan_takeover(ctx, restore));
     int status = execute_plan(restore);
     while (restore->needs_replan) {
         status = replan(restore);

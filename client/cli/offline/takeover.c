@@ -108,7 +108,9 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
         if (at == takeover->target_count) {
             takeover->targets[takeover->target_count++].settings = settings;
         }
-        takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
+        if (takeover->targets[at].keys == NULL) { /* it has not been surveyed yet */
+            takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
+        }
         takeover->targets[at].is_in_policy |= is_of_parent;
     }
 }
@@ -285,7 +287,6 @@ static int list_losses(struct takeover *takeover, const struct takeover_parent *
     for (size_t i = 0; i < takeover->target_count; i++) {
         list_target_losses(takeover, &takeover->targets[i], parent);
     }
-    takeover_read_targets(takeover, parent, policy);
     list_missing_key(takeover, &parent->generation, parent, policy);
     for (size_t i = 0; i < takeover->clusters.count; i++) {
         const struct takeover_cluster *cluster = &takeover->clusters.list[i];
@@ -313,6 +314,53 @@ static void list_abandoned_clusters(struct takeover *takeover, const struct take
     }
 }
 
+/* Steps 1 and 2. Each target gets the file owner and is_read_only of @like. Raises @number to the
+ * highest generation. */
+static void read_sources(struct takeover *takeover, const struct sr_config *config,
+                         const struct takeover_parent *parent, const struct takeover_target *like,
+                         uint64_t *number)
+{
+    const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
+    const Strongroom__Generation *generation = &parent->generation;
+    struct sr_control_stamp known = {generation->number, generation->start_ms,
+                                     generation->cluster_id, parent->index};
+    size_t surveyed = 0;
+    sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
+    /* The configuration can be later than the source, and name a target that it does not know. */
+    add_targets(takeover, config, &config->policy, false);
+    add_targets(takeover, config, policy, parent->policy != NULL);
+    for (size_t round = 0; surveyed < takeover->target_count; round++) {
+        for (; surveyed < takeover->target_count; surveyed++) {
+            struct takeover_target *target = &takeover->targets[surveyed];
+            progress_show("reading %s", target->settings.url);
+            target->settings.file_owner = like->settings.file_owner;
+            target->is_read_only = like->is_read_only;
+            takeover_target_survey(target, generation, number, &takeover->clusters);
+        }
+        takeover_read_targets(takeover, parent, policy);
+        if (round == TAKEOVER_LATER_POLICIES_MAX) {
+            losses_add(&takeover->losses, "restore from the last target that was read",
+                       "the backups have moved too often: there may be later targets");
+        } else if (takeover_find_later_policy(takeover, &known, &takeover->later_policies[round])) {
+            add_targets(takeover, config, &takeover->later_policies[round], false);
+        }
+    }
+}
+
+void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
+                       const struct takeover_parent *parent)
+{
+    uint64_t number = parent->generation.number;
+    read_sources(takeover, config, parent, &(struct takeover_target){.is_read_only = true},
+                 &number);
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        if (!takeover->targets[i].is_readable) {
+            output_warning("this rehearsal lacks any later users, holds, and erasures at %s: %s",
+                           takeover->targets[i].settings.url, takeover->targets[i].err.text);
+        }
+    }
+}
+
 int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
                   const struct sr_config *config, uid_t node_user,
                   const struct takeover_parent *parent, struct sr_err *err)
@@ -320,19 +368,11 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
     const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
     Strongroom__Generation generation = parent->generation;
     char text[SR_GENERATION_TEXT_BYTES];
-    sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
-    /* The configuration can be later than the source, and name a target that it does not know. */
-    add_targets(takeover, config, &config->policy, false);
-    add_targets(takeover, config, policy, parent->policy != NULL);
     if (parent->superseded_by.number > generation.number) {
         generation.number = parent->superseded_by.number;
     }
-    for (size_t i = 0; i < takeover->target_count; i++) {
-        progress_show("reading %s", takeover->targets[i].settings.url);
-        takeover->targets[i].settings.file_owner = node_user;
-        takeover_target_survey(&takeover->targets[i], &parent->generation, &generation.number,
-                               &takeover->clusters);
-    }
+    read_sources(takeover, config, parent,
+                 &(struct takeover_target){.settings.file_owner = node_user}, &generation.number);
     SR_TRY(list_losses(takeover, parent, policy, err));
     SR_TRY(losses_get_consent(&takeover->losses, option_text(ctx, "--accept", NULL), err));
 
@@ -414,6 +454,9 @@ void takeover_close(struct takeover *takeover)
     }
     for (size_t i = 0; i < takeover->key_count; i++) {
         sr_recovery_private_free(takeover->owned_keys[i]);
+    }
+    for (size_t i = 0; i < TAKEOVER_LATER_POLICIES_MAX; i++) {
+        sr_policy_close(&takeover->later_policies[i]);
     }
     sr_message_free(takeover->generation);
     sr_backup_secret_free(takeover->backup_secret);

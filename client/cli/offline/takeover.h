@@ -4,15 +4,16 @@
  * cluster that may still exist, so they must stop it, and must never do that by mistake:
  *
  *   1. survey every target that the command line, the configuration, or the old policy names;
- *   2. watch the heartbeats there for one timeout, to find out whether a cluster is running;
- *   3. read the control rows that the old cluster and all later ones have backed up there;
+ *   2. read the control rows that the old cluster and all later ones have backed up there. If they
+ *      have a later policy, repeat both steps for its targets;
+ *   3. watch the heartbeats for one timeout, to find out whether a cluster is running;
  *   4. print each loss, and get the operator's consent to exactly those (consent.h);
  *   5. sign a generation above all that were seen;
  *   6. once the caller has built the data directory with those rows, announce it, and read the
  *      announcements again.
  *
  * Nothing before step 6 affects any cluster. After a crash, the command is run again, which only
- * uses up a number. A rehearsal skips all steps. Every function blocks.
+ * uses up a number. A rehearsal runs only steps 1 and 2, and writes nothing. Every function blocks.
  */
 #ifndef SR_CLIENT_CLI_OFFLINE_TAKEOVER_H
 #define SR_CLIENT_CLI_OFFLINE_TAKEOVER_H
@@ -22,9 +23,12 @@
 #include "client/cli/offline/takeover_target.h"
 #include "node/datadir/create.h"
 #include "storage/backup/takeover/control_fetch.h"
+#include "storage/mvcc/control/rows.h"
 
-/* Those of the old policy, those of the configuration, and the source. */
-#define TAKEOVER_TARGETS_MAX (2 * SR_BACKUP_TARGETS_MAX + 1)
+/* How often a takeover follows a later policy to further targets. */
+#define TAKEOVER_LATER_POLICIES_MAX 4
+/* Those of the old policy, of the configuration, and of the later policies, and the source. */
+#define TAKEOVER_TARGETS_MAX ((2 + TAKEOVER_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
 
 extern const struct command_option takeover_options[];
 
@@ -32,9 +36,10 @@ extern const struct command_option takeover_options[];
 struct takeover_parent {
     Strongroom__Generation generation;
     int64_t revision; /* the last that the source has */
-    /* The log index that the source has reached. Of a restore: the source has all rows up to it. */
-    uint64_t index;
-    bool is_restored; /* the source is the first target, whose rows the caller has read */
+    uint64_t index;   /* the log index that the source has reached */
+    /* The caller has all control rows up to that index. A disk may not, because its last entries
+     * may never have been committed. */
+    bool has_rows;
     const struct sr_archive_keyring *keyring; /* also decrypts its backups; may be NULL */
     struct sr_bytes signing_key;              /* of its backups; empty: it has none */
     const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
@@ -54,6 +59,7 @@ struct takeover {
     struct takeover_target targets[TAKEOVER_TARGETS_MAX];
     size_t target_count;
     struct takeover_clusters clusters;
+    struct sr_policy later_policies[TAKEOVER_LATER_POLICIES_MAX]; /* the targets borrow from them */
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
     Strongroom__SignedGeneration *generation;
     struct sr_backup_secret *backup_secret; /* of the new cluster */
@@ -77,6 +83,9 @@ void takeover_add_source(struct takeover *takeover, struct sr_target_config sett
 int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
                   const struct sr_config *config, uid_t node_user,
                   const struct takeover_parent *parent, struct sr_err *err);
+/* Instead of that, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
+void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
+                       const struct takeover_parent *parent);
 /* Returns the arguments with which sr_create runs step 6. They borrow from @takeover, and are zero
  * if it was not planned, as for a rehearsal. */
 struct sr_create_takeover takeover_for_create(struct takeover *takeover);
@@ -88,10 +97,15 @@ void takeover_close(struct takeover *takeover);
  * that is a loss. */
 void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
                           const char *url);
-/* For takeover_plan: does that for each surveyed target, and each cluster from @parent on.
+/* For takeover_plan: does that for each surveyed target, and each cluster from @parent on that it
+ * has not read there yet.
  * @policy is the parent's, or stands in for it. */
 void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
                            const struct sr_policy *policy);
+/* If the rows have a policy with a higher stamp than @after, sets @after to that, and the zeroed
+ * @ret to the policy, which the caller closes. */
+bool takeover_find_later_policy(const struct takeover *takeover, struct sr_control_stamp *after,
+                                struct sr_policy *ret);
 /* Prints what the new cluster has gotten from those rows. */
 void takeover_print_merged(const struct sr_control_installed *merged);
 

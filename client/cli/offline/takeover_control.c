@@ -17,6 +17,7 @@
 #include "client/cli/util/progress.h"
 #include "storage/backup/takeover/takeover_key.h"
 #include "storage/mvcc/control/rows.h"
+#include "storage/state/control/values.h"
 
 void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
                           const char *url)
@@ -79,13 +80,28 @@ static bool find_signing_key(const struct takeover *takeover,
 
 /* ---- Targets ---- */
 
-static void read_each_target(struct takeover *takeover, struct sr_control_source source,
-                             size_t first)
+/* @source has the keyrings, and the parent's signing key. */
+static void read_target(struct takeover *takeover, struct takeover_target *target,
+                        struct sr_control_source source, const struct takeover_parent *parent,
+                        const struct sr_policy *policy)
 {
-    for (size_t i = first; i < takeover->target_count; i++) {
-        struct takeover_target *target = &takeover->targets[i];
-        source.targets = (struct sr_targets){&target->backups, 1};
-        if (target->is_readable) { /* otherwise it is a loss already */
+    source.targets = (struct sr_targets){&target->backups, 1};
+    if (!target->has_parent_rows && !target->is_source) {
+        source.cluster_id = parent->generation.cluster_id;
+        source.skipped_index = parent->has_rows ? parent->index : 0;
+        source.reached_index = parent->index;
+        takeover_read_source(takeover, &source, target->settings.url);
+    }
+    target->has_parent_rows = true;
+    source.skipped_index = source.reached_index = 0;
+    while (target->clusters_read < takeover->clusters.count) {
+        const Strongroom__Generation *generation =
+            &takeover->clusters.list[target->clusters_read++].generation;
+        uint8_t key[SR_SIGNING_BYTES];
+        if (sr_generation_is_higher(generation, &parent->generation)) {
+            source.cluster_id = generation->cluster_id;
+            source.signers[1] =
+                find_signing_key(takeover, generation, parent, policy, key) ? key : NULL;
             takeover_read_source(takeover, &source, target->settings.url);
         }
     }
@@ -96,11 +112,8 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
 {
     struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
     struct sr_control_source source = {
-        .cluster_id = parent->generation.cluster_id,
         .signers = {parent->signing_key.size == SR_SIGNING_BYTES ? parent->signing_key.data : NULL},
-        .keyrings = keyrings,
-        .skipped_index = parent->is_restored ? parent->index : 0,
-        .reached_index = parent->index};
+        .keyrings = keyrings};
     if (parent->keyring != NULL) {
         keyrings[source.keyring_count++] = *parent->keyring;
     }
@@ -108,20 +121,35 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
         keyrings[source.keyring_count++] =
             (struct sr_archive_keyring){.recovery_private = takeover->keys[i]};
     }
-    read_each_target(takeover, source, parent->is_restored ? 1 : 0);
-
-    source.skipped_index = source.reached_index = 0;
-    for (size_t i = 0; i < takeover->clusters.count; i++) {
-        const Strongroom__Generation *generation = &takeover->clusters.list[i].generation;
-        uint8_t key[SR_SIGNING_BYTES];
-        if (sr_generation_is_higher(generation, &parent->generation)) {
-            source.cluster_id = generation->cluster_id;
-            source.signers[1] =
-                find_signing_key(takeover, generation, parent, policy, key) ? key : NULL;
-            read_each_target(takeover, source, 0);
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        if (takeover->targets[i].is_readable) { /* otherwise it is a loss of its own */
+            read_target(takeover, &takeover->targets[i], source, parent, policy);
         }
     }
     progress_clear();
+}
+
+bool takeover_find_later_policy(const struct takeover *takeover, struct sr_control_stamp *after,
+                                struct sr_policy *ret)
+{
+    struct sr_reader reader =
+        sr_reader_of(takeover->control_rows.data, takeover->control_rows.size);
+    struct sr_control_row row;
+    bool is_found = false;
+    while (!is_found && sr_control_row_read(&reader, &row)) {
+        is_found = row.id[0] == SR_CONTROL_KIND(POLICY);
+    }
+    if (!is_found || row.value.size == 0 || sr_control_stamp_compare(row.stamp, *after) <= 0) {
+        return false;
+    }
+    *after = row.stamp;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *value = NULL;
+    struct sr_err ignored = {0}; /* installing the row reports it */
+    return sr_control_value_unpack(&row, &arena, &value, &ignored) == SR_OK &&
+           sr_policy_unpack(value->policy->settings, value->policy->n_settings, ret, &ignored) ==
+               SR_OK;
 }
 
 void takeover_print_merged(const struct sr_control_installed *merged)
@@ -140,7 +168,7 @@ void takeover_print_merged(const struct sr_control_installed *merged)
     }
     if (merged->held_erasures > 0) {
         output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "
-                       "because they have a legal hold",
+                       "because they have a legal hold: see `strongroom hold list`",
                        merged->held_erasures);
     }
 }

@@ -78,7 +78,7 @@ static int survey(struct takeover_target *target, const Strongroom__Generation *
     target->heartbeats = sr_heartbeats_except(&heartbeats, 0);
     SR_TRY(read_clusters(target, parent, &heartbeats, clusters, err));
     target->is_readable = true;
-    return sr_target_probe(target->backups, true, err);
+    return target->is_read_only ? SR_OK : sr_target_probe(target->backups, true, err);
 }
 
 void takeover_target_survey(struct takeover_target *target, const Strongroom__Generation *parent,

@@ -16,6 +16,7 @@ struct takeover_target {
     struct sr_target_config settings;
     const char *keys_url; /* its subject_keys_url; NULL: it has none */
     bool is_source;       /* the new cluster gets its records from here */
+    bool is_read_only;    /* for a rehearsal */
     bool is_in_policy;    /* of the parent */
 
     struct sr_err err; /* status SR_OK: the target is usable */
@@ -27,6 +28,8 @@ struct takeover_target {
     struct sr_heartbeat heartbeat; /* the newest of the store */
     uint64_t heartbeats;           /* as from sr_heartbeats_except */
     bool is_live;                  /* they have changed since the survey */
+    bool has_parent_rows;          /* the control rows of the parent have been read here */
+    size_t clusters_read;          /* likewise, those of this many of the takeover's clusters */
 };
 
 static inline bool takeover_target_is_usable(const struct takeover_target *target)

@@ -102,7 +102,11 @@ struct sr_plan {
     size_t warnings_dropped; /* beyond SR_PLAN_WARNINGS_MAX */
     size_t rejected;         /* with salvage: manifests that were rejected */
     size_t unreadable;       /* manifests that the target denies access to */
-    size_t foreign;          /* manifests by other signers, or for other targets */
+    /* Of the newest of those of each kind, as their names show them; 0: there is none. */
+    uint64_t unreadable_full_sequence;
+    int64_t unreadable_full_revision;
+    int64_t unreadable_incremental_revision;
+    size_t foreign; /* manifests by other signers, or for other targets */
 };
 
 /* Makes a plan for @target. Always free @ret with sr_plan_free: after a failure its clusters and

@@ -122,7 +122,15 @@ static int skip_unreadable(struct sr_planner *planner, const struct sr_object_pa
         planner->unreadable_revision = parts->revision;
         planner->unreadable = *cause;
     }
-    planner->plan->unreadable++;
+    struct sr_plan *plan = planner->plan;
+    plan->unreadable++;
+    if (parts->kind == SR_ARCHIVE_FULL && parts->sequence > plan->unreadable_full_sequence) {
+        plan->unreadable_full_sequence = parts->sequence;
+        plan->unreadable_full_revision = parts->revision;
+    } else if (parts->kind != SR_ARCHIVE_FULL &&
+               parts->revision > plan->unreadable_incremental_revision) {
+        plan->unreadable_incremental_revision = parts->revision;
+    }
     return SR_OK;
 }
 

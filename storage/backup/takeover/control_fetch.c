@@ -4,6 +4,7 @@
  */
 #include "storage/backup/takeover/control_fetch.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "storage/backup/restore/archive_start.h"
@@ -62,6 +63,15 @@ static bool has_backups(const struct sr_plan *plan, uint64_t cluster_id)
     return false;
 }
 
+/* A plan ignores an unreadable manifest that adds no revision, but that can still have rows. Unless
+ * it is of the last revision, a later backup repeats them or the plan has failed. */
+static bool omits_last_backup(const struct sr_plan *plan)
+{
+    return plan->unreadable_incremental_revision >= plan->revision ||
+           (plan->unreadable_full_sequence > sr_plan_base(plan)->body->sequence &&
+            plan->unreadable_full_revision >= plan->revision);
+}
+
 int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out, struct sr_err *err)
 {
     struct sr_restore_options options = {.cluster_id = source->cluster_id,
@@ -74,6 +84,10 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
     }
     if (status == SR_OK) {
         failure = (struct sr_err){0};
+        if (omits_last_backup(plan)) {
+            (void)sr_err_set(&failure, SR_IO, "a manifest of revision %" PRId64 " cannot be read",
+                             plan->revision);
+        }
     } else { /* some backups are corrupt or missing, so read the others */
         options.salvage = true;
         sr_plan_free(plan);

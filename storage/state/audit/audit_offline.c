@@ -9,6 +9,7 @@
 
 #include "storage/audit/key_list.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/auth/users_state.h"
 
 static int append(struct sr_store *store, const struct sr_audit_origin *origin,
                   const char *operation, const struct sr_buf *detail, struct sr_bytes keys,
@@ -70,6 +71,12 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
     (void)sr_apply_context_of(store);
     SR_TRY(sr_audit_inherit(store, &from, err));
     sr_buf_append(&description.detail, origin->detail, strlen(origin->detail));
+    /* A merge can enable authentication without an entry that states the previous setting (decision
+     * 0132). A restore has described the end of its audit log already, which can be earlier. */
+    if (strcmp(origin->operation, "restore") == 0 &&
+        strstr(origin->detail, "was_authenticated=") == NULL) {
+        sr_audit_detail(&description, "was_authenticated", "%d", sr_users_auth_enabled(store));
+    }
     if (from != 0) {
         sr_audit_detail(&description, "from_cluster", "%016" PRIx64, from);
     }

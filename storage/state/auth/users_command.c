@@ -79,7 +79,7 @@ static enum sr_api_error add_user(struct sr_arena *arena, Strongroom__AuthState 
     user->name = request->name;
     user->no_password = no_password;
     user->hash = user->no_password ? user->hash : request->hashedpassword;
-    user->password_revision = record->revision + 1;
+    user->password_revision = user->created_revision = record->revision + 1;
     record->users = sr_users_insert(arena, record->users, record->n_users++, at, user);
     *ret_changed = true;
     return SR_API_NONE;
@@ -174,6 +174,7 @@ static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__AuthState 
     sr_check(role != NULL);
     strongroom__role__init(role);
     role->name = name;
+    role->created_revision = record->revision + 1;
     record->roles = sr_users_insert(arena, record->roles, record->n_roles++, at, role);
     *ret_changed = true;
     return SR_API_NONE;

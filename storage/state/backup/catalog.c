@@ -13,7 +13,6 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/state/apply_internal.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/related.h"
 
@@ -104,8 +103,10 @@ int sr_backup_create_catalog(struct sr_store *store, const struct sr_backup_secr
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
     SR_AUTO_WIPE(packed);
     sr_backup_secret_pack(secret, packed);
-    return create_catalog(store, sr_apply_context_of(store)->hash,
-                          (struct sr_bytes){packed, sizeof(packed)}, err);
+    struct sr_statehash *hash = sr_statehash_new();
+    int status = create_catalog(store, hash, (struct sr_bytes){packed, sizeof(packed)}, err);
+    sr_statehash_free(hash);
+    return status;
 }
 
 static int apply_init(struct sr_store *store, struct sr_statehash *hash,

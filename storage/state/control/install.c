@@ -23,11 +23,13 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
     if (rows.size > 0) {
         SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
         SR_TRY(sr_view_open(store, &view, err));
-        SR_TRY(sr_control_read(view, 0, &install->merged_list, err));
-        sr_control_newer(sr_buf_bytes(&install->merged_list), rows, &install->newer_list);
+        SR_TRY(sr_control_read(view, 0, &install->own_list, err));
+        sr_control_newer(sr_buf_bytes(&install->own_list), rows, &install->newer_list);
+        sr_buf_append(&install->merged_list, install->own_list.data, install->own_list.size);
         sr_buf_append(&install->merged_list, install->newer_list.data, install->newer_list.size);
         sr_control_merge(&install->merged_list);
     }
+    install->own = sr_control_index_of(sr_buf_bytes(&install->own_list));
     install->newer = sr_control_index_of(sr_buf_bytes(&install->newer_list));
     install->merged = sr_control_index_of(sr_buf_bytes(&install->merged_list));
     *ret = SR_TAKE(install);
@@ -37,8 +39,10 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
 void sr_control_install_close(struct sr_control_install *install)
 {
     if (install != NULL) {
+        sr_control_index_close(&install->own);
         sr_control_index_close(&install->newer);
         sr_control_index_close(&install->merged);
+        sr_buf_wipe(&install->own_list);
         sr_buf_wipe(&install->newer_list);
         sr_buf_wipe(&install->merged_list);
         sr_arena_close(&install->arena);
@@ -71,26 +75,26 @@ static void describe_value(const Strongroom__ControlValue *value,
 {
     switch (value->kind_case) {
     case SR_CONTROL_KIND(USER):
-        sr_audit_detail_text(description, "name", value->user->name);
+        sr_audit_detail_text(description, "name", value->user->user->name);
         break;
     case SR_CONTROL_KIND(PASSWORD):
-        sr_audit_detail_text(description, "name", value->password->user);
+        sr_audit_detail_text(description, "name", value->password->user->name);
         break;
     case SR_CONTROL_KIND(GRANT):
-        sr_audit_detail_text(description, "name", value->grant->user);
-        sr_audit_detail_text(description, "role", value->grant->role);
+        sr_audit_detail_text(description, "name", value->grant->user->name);
+        sr_audit_detail_text(description, "role", value->grant->role->name);
         break;
     case SR_CONTROL_KIND(ROLE):
-        sr_audit_detail_text(description, "role", value->role);
+        sr_audit_detail_text(description, "role", value->role->name);
         break;
     case SR_CONTROL_KIND(PERMISSION):
-        sr_audit_detail_text(description, "role", value->permission->role);
+        sr_audit_detail_text(description, "role", value->permission->role->name);
         sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT,
                           sr_bytes_from(value->permission->permission->key),
                           sr_bytes_from(value->permission->permission->range_end));
         break;
     case SR_CONTROL_KIND(RULE):
-        sr_audit_detail_text(description, "role", value->rule->role);
+        sr_audit_detail_text(description, "role", value->rule->role->name);
         sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(value->rule->rule->key),
                           sr_bytes_from(value->rule->rule->range_end));
         break;
@@ -126,10 +130,13 @@ static int audit_row(struct sr_control_install *install, const struct sr_control
     sr_buf_append(&author, row->author.data, row->author.size);
     sr_buf_append_u8(&author, 0);
     sr_audit_detail(&description, row->value.size > 0 ? "sets" : "removes", "%s", kind_name(row));
-    if (row->value.size > 0) {
+    /* A tombstone has no name, but the row that it replaces does. */
+    const struct sr_control_row *named =
+        row->value.size > 0 ? row : sr_control_index_find(&install->own, row->id);
+    if (named != NULL && named->value.size > 0) {
         Strongroom__ControlValue *value = NULL;
         sr_arena_reset(&install->arena);
-        SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+        SR_TRY(sr_control_value_unpack(named, &install->arena, &value, err));
         describe_value(value, &description);
     }
     sr_audit_detail(&description, "row", "%s", sr_hex(row->id, sizeof(row->id), id));

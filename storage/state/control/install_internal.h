@@ -12,8 +12,10 @@
 struct sr_control_install {
     struct sr_store *store; /* during a step */
     const struct sr_audit_origin *origin;
+    struct sr_buf own_list;
     struct sr_buf newer_list;
     struct sr_buf merged_list;
+    struct sr_control_index own;    /* the store's rows before the install */
     struct sr_control_index newer;  /* the rows to install */
     struct sr_control_index merged; /* those, and the store's own that they do not replace */
     struct sr_arena arena;          /* for unpacked values; reset after each part */
@@ -44,7 +46,7 @@ static inline struct sr_control_rows sr_control_rows_of(const struct sr_control_
 
 /* Whether @row may depend on the row of @kind with @name: that exists, and has not changed since.
  *
- * This is the one rule for combinations that no cluster had. A grant from one cluster must not
+ * A merge can have combinations that no cluster had. A grant from one cluster must not
  * apply to a user whom another has deleted, or to a later user with the same name. Likewise, a
  * pending action must not release a later hold. */
 static inline bool sr_control_has_parent(const struct sr_control_index *index,

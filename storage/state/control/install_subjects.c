@@ -10,7 +10,8 @@
  * histories have diverged. So a person who has returned after an erasure keeps the new records.
  *
  * A legal hold prevents steps 2 and 3 for its subject, as it does in a running cluster: records
- * that were kept can still be erased, but erased ones cannot be kept.
+ * that were kept can still be erased, but erased ones cannot be kept. That does not apply to an
+ * erasure that the hold's cluster had already carried out.
  */
 #include <string.h>
 
@@ -18,6 +19,7 @@
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/control/install_internal.h"
+#include "storage/state/control/stamp.h"
 
 #define REASON "merged in a takeover"
 
@@ -73,11 +75,10 @@ static void request_close(struct request *request)
 static int finish_request(struct sr_control_install *install, const struct request *request,
                           struct sr_err *err)
 {
-    if (request->error != SR_API_NONE && request->error != SR_API_SUBJECT_HELD) {
+    if (request->error != SR_API_NONE) {
         return sr_err_set(err, SR_LIMIT, "repeat a later erasure or cancellation: %s",
                           sr_api_error_text(request->error));
     }
-    install->held_erasures += request->error == SR_API_SUBJECT_HELD;
     return sr_store_flush_if_full(install->store, err);
 }
 
@@ -134,33 +135,81 @@ static int erase(struct sr_control_install *install, const struct sr_control_row
 
 /* ---- Patterns ---- */
 
-/* This also starts the new cluster's own key epoch, unless a restore has done that. */
-static int add_patterns(struct sr_control_install *install, struct sr_err *err)
+static int configure(struct sr_control_install *install, const struct sr_policy *policy,
+                     struct sr_err *err)
 {
-    const struct sr_policy *policy = sr_policy_current(install->store);
-    Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
-    if (policy == NULL || policy->erasure.subjects_count == 0) {
-        return SR_OK;
-    }
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, (struct sr_bytes){0});
-    configure.patterns = policy->erasure.subjects;
-    configure.n_patterns = policy->erasure.subjects_count;
-    configure.random = request.message.random;
-    configure.lineage = sr_random_id();
-    Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CONFIGURE, configure, &configure);
-    /* A pattern of another history can overlap with one of this state. Its subjects do not exist
-     * here, and the first leader reports the conflict. */
-    return sr_erasure_apply(&request.change, &command, install->origin->time_ms,
-                            &(struct sr_reply){0}, &request.error, err);
+    Strongroom__ErasureConfigure patterns = STRONGROOM__ERASURE_CONFIGURE__INIT;
+    patterns.patterns = policy->erasure.subjects;
+    patterns.n_patterns = policy->erasure.subjects_count;
+    patterns.random = request.message.random;
+    patterns.lineage = sr_random_id();
+    Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CONFIGURE, configure, &patterns);
+    SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
+                            &(struct sr_reply){0}, &request.error, err));
+    return finish_request(install, &request, err);
 }
 
-static bool is_subject(const struct sr_control_install *install, struct sr_bytes prefix)
+/* Takes them from the row, because --new-policy has removed the policy from the state. This also
+ * starts the new cluster's own key epoch, unless a restore has done that. */
+static int add_patterns(struct sr_control_install *install, struct sr_err *err)
 {
-    struct sr_subject_patterns *patterns = &install->store->apply_context->patterns;
-    sr_subject_patterns_update(patterns, install->store->system_records[SR_SYSTEM_ERASURE]);
-    return prefix.size > 0 &&
-           sr_subject_patterns_match(patterns, prefix, UINT32_MAX) == prefix.size;
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->merged, SR_CONTROL_KIND(POLICY), SR_CONTROL_KIND(POLICY));
+    Strongroom__ControlValue *value = NULL;
+    if (rows.count == 0 || rows.list[0].value.size == 0) {
+        return SR_OK;
+    }
+    SR_TRY(sr_control_value_unpack(&rows.list[0], &install->arena, &value, err));
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    SR_TRY(sr_policy_unpack(value->policy->settings, value->policy->n_settings, &policy, err));
+    return policy.erasure.subjects_count > 0 ? configure(install, &policy, err) : SR_OK;
+}
+
+/* ---- Holds ---- */
+
+/* Returns the hold on the subject of @row, or NULL. Both rows end with the subject's ID. */
+static const struct sr_control_row *find_hold(const struct sr_control_install *install,
+                                              const struct sr_control_row *row)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(HOLD)};
+    memcpy(id + 1, row->id + 1, SR_SUBJECT_ID_BYTES);
+    const struct sr_control_row *hold = sr_control_index_find(&install->merged, id);
+    return hold != NULL && hold->value.size > 0 ? hold : NULL;
+}
+
+/* The audit log has the merged row, and must also show that it has had no effect. */
+static int keep_held(struct sr_control_install *install, struct sr_bytes subject,
+                     struct sr_err *err)
+{
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
+    install->held_erasures++;
+    sr_audit_detail(&description, "not_erased", "held");
+    sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_ABOUT, subject);
+    return sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 sr_buf_bytes(&description.keys), err);
+}
+
+/* Sets @ret to the hold that prevents the erasure @row, or to NULL. A person can return after an
+ * erasure and then get a hold, which is no reason to revive the erased records. The hold's epoch
+ * shows that. It is missing once the erased subject has been removed from the table, and then the
+ * order of the stamps does, if one cluster has made both. */
+static int find_preventing_hold(struct sr_control_install *install,
+                                const struct sr_control_row *row,
+                                const Strongroom__V1__LegalHold **ret, struct sr_err *err)
+{
+    const struct sr_control_row *hold = find_hold(install, row);
+    Strongroom__ControlValue *value = NULL;
+    *ret = NULL;
+    if (hold != NULL) {
+        SR_TRY(sr_control_value_unpack(hold, &install->arena, &value, err));
+        bool follows_erasure = value->hold->erased_epoch > info_of(install, row).erased ||
+                               (hold->stamp.cluster_id == row->stamp.cluster_id &&
+                                hold->stamp.index > row->stamp.index);
+        *ret = follows_erasure ? NULL : value->hold;
+    }
+    return SR_OK;
 }
 
 /* ---- Erasures ---- */
@@ -211,13 +260,17 @@ static int find_prefixes(struct sr_control_install *install, struct sr_keys_poin
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-/* Whether the subject of the erasure @row has a legal hold. Both rows end with the subject's ID. */
-static bool is_held(const struct sr_control_install *install, const struct sr_control_row *row)
+/* @prefix is as for erase. */
+static int erase_unless_held(struct sr_control_install *install, const struct sr_control_row *row,
+                             struct sr_bytes prefix, struct sr_err *err)
 {
-    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(HOLD)};
-    memcpy(id + 1, row->id + 1, SR_SUBJECT_ID_BYTES);
-    const struct sr_control_row *hold = sr_control_index_find(&install->merged, id);
-    return hold != NULL && hold->value.size > 0;
+    const Strongroom__V1__LegalHold *hold = NULL;
+    SR_TRY(find_preventing_hold(install, row, &hold, err));
+    if (hold == NULL) {
+        return erase(install, row, prefix, err);
+    }
+    /* A held subject comes here again without its prefix, and is reported only once. */
+    return prefix.size > 0 ? keep_held(install, prefix, err) : SR_OK;
 }
 
 static int install_erasures(struct sr_control_install *install, struct sr_keys_point keys,
@@ -236,14 +289,13 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
     while (sr_reader_left(&reader) > 0) {
         struct sr_bytes prefix = sr_read_bytes(&reader, sr_read_u16(&reader));
         sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
-        SR_TRY(erase(install, sr_control_index_find(&install->newer, id), prefix, err));
+        SR_TRY(erase_unless_held(install, sr_control_index_find(&install->newer, id), prefix, err));
     }
     /* A subject without records can still have its key, which decrypts older backups. */
     for (size_t i = 0; i < rows.count; i++) {
         const struct sr_control_row *row = &rows.list[i];
-        if (needs_erasure(install, row, keys) && info_of(install, row).has_key &&
-            !is_held(install, row)) {
-            SR_TRY(erase(install, row, (struct sr_bytes){0}, err));
+        if (needs_erasure(install, row, keys) && info_of(install, row).has_key) {
+            SR_TRY(erase_unless_held(install, row, (struct sr_bytes){0}, err));
         }
     }
     return SR_OK;
@@ -251,18 +303,36 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
 
 /* ---- Hidden subjects ---- */
 
+/* Another requester means another person who may confirm the erasure. */
+static bool is_same_request(const struct sr_control_install *install, uint32_t row,
+                            const Strongroom__HiddenSubject *request)
+{
+    const struct sr_hidden_subject *own = sr_subjects_row_hidden(install->store->subjects, row);
+    bool is_same =
+        own->time_ms == request->time_ms && strcmp(own->requester, request->requester) == 0;
+    sr_hidden_subject_unref(own);
+    return is_same;
+}
+
+/* A held subject is left to sr_control_show_held_subjects. */
 static int install_hidden(struct sr_control_install *install, const struct sr_control_row *row,
                           struct sr_err *err)
 {
     struct sr_subject_info info = info_of(install, row);
+    Strongroom__ControlValue *value = NULL;
     if (row->value.size == 0) {
         return info.is_hidden ? show(install, info.row, err) : SR_OK;
     }
-    Strongroom__ControlValue *value = NULL;
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
-    bool is_needed = !info.is_hidden && is_subject(install, sr_bytes_from(value->hidden->subject));
-    return is_needed ? hide(install, value->hidden, err) : SR_OK;
+    if (find_hold(install, row) != NULL ||
+        (info.is_hidden && is_same_request(install, info.row, value->hidden))) {
+        return SR_OK;
+    }
+    if (info.is_hidden) {
+        SR_TRY(show(install, info.row, err));
+    }
+    return hide(install, value->hidden, err);
 }
 
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
@@ -293,9 +363,17 @@ int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_
     for (size_t i = 0; i < policy->n_holds; i++) {
         struct sr_bytes subject = sr_bytes_from(policy->holds[i]->subject);
         struct sr_subject_info info = sr_subject_info_of(install->store->subjects, subject);
+        uint8_t id[SR_CONTROL_ID_BYTES];
+        sr_control_id(SR_CONTROL_KIND(HIDDEN), subject, id);
+        const struct sr_control_row *request = sr_control_index_find(&install->merged, id);
+        bool is_requested = request != NULL && request->value.size > 0;
         if (info.is_hidden) {
-            install->held_erasures++;
             SR_TRY(show(install, info.row, err));
+        } else if (is_requested) { /* or a later takeover would hide it after the release */
+            sr_control_stamp_hidden(install->store, id + 1, NULL);
+        }
+        if (info.is_hidden || is_requested) {
+            SR_TRY(keep_held(install, subject, err));
         }
     }
     return SR_OK;

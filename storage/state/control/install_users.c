@@ -79,42 +79,49 @@ static void add_user(struct builder *builder, const Strongroom__ControlUser *fro
     Strongroom__AuthState *next = &builder->next;
     Strongroom__User *user = allocate(builder, sizeof(*user));
     strongroom__user__init(user);
-    user->name = from->name;
+    user->name = from->user->name;
+    user->created_revision = from->user->created_revision;
     user->no_password = from->no_password;
     next->users = grow(builder, next->users, next->n_users);
     next->users[next->n_users++] = user;
 }
 
-static void add_role(struct builder *builder, char *name)
+static void add_role(struct builder *builder, const Strongroom__ControlPrincipal *from)
 {
     Strongroom__AuthState *next = &builder->next;
     Strongroom__Role *role = allocate(builder, sizeof(*role));
     strongroom__role__init(role);
-    role->name = name;
+    role->name = from->name;
+    role->created_revision = from->created_revision;
     next->roles = grow(builder, next->roles, next->n_roles);
     next->roles[next->n_roles++] = role;
 }
 
-/* These two return what @row belongs to, or NULL if it does not apply. */
+/* These two return what @row belongs to, or NULL if that is gone. One with the same name may have
+ * replaced it, in a cluster whose stamps are lower, so the revision must match too. */
 static Strongroom__User *user_of(const struct builder *builder, const struct sr_control_row *row,
-                                 const char *name)
+                                 const Strongroom__ControlPrincipal *wanted)
 {
     bool found = false;
-    size_t at = sr_users_find(&builder->next, name, &found);
-    return found && sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(USER),
-                                          sr_bytes_of(name))
-               ? builder->next.users[at]
+    size_t at = sr_users_find(&builder->next, wanted->name, &found);
+    Strongroom__User *user = found ? builder->next.users[at] : NULL;
+    return user != NULL && user->created_revision == wanted->created_revision &&
+                   sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(USER),
+                                         sr_bytes_of(wanted->name))
+               ? user
                : NULL;
 }
 
 static Strongroom__Role *role_of(const struct builder *builder, const struct sr_control_row *row,
-                                 const char *name)
+                                 const Strongroom__ControlPrincipal *wanted)
 {
     bool found = false;
-    size_t at = sr_users_find_role(&builder->next, name, &found);
-    return found && sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(ROLE),
-                                          sr_bytes_of(name))
-               ? builder->next.roles[at]
+    size_t at = sr_users_find_role(&builder->next, wanted->name, &found);
+    Strongroom__Role *role = found ? builder->next.roles[at] : NULL;
+    return role != NULL && role->created_revision == wanted->created_revision &&
+                   sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(ROLE),
+                                         sr_bytes_of(wanted->name))
+               ? role
                : NULL;
 }
 
@@ -124,9 +131,9 @@ static void add_grant(struct builder *builder, const struct sr_control_row *row,
     Strongroom__User *user = user_of(builder, row, grant->user);
     /* As in etcd, the role root can be granted without being created. */
     if (user != NULL &&
-        (strcmp(grant->role, SR_ROOT) == 0 || role_of(builder, row, grant->role) != NULL)) {
+        (strcmp(grant->role->name, SR_ROOT) == 0 || role_of(builder, row, grant->role) != NULL)) {
         user->roles = grow(builder, user->roles, user->n_roles);
-        user->roles[user->n_roles++] = grant->role;
+        user->roles[user->n_roles++] = grant->role->name;
     }
 }
 
@@ -158,9 +165,21 @@ static void add_part(struct builder *builder, const struct sr_control_row *row,
 
 /* ---- The state ---- */
 
+static void raise_revision(Strongroom__AuthState *state, uint64_t revision)
+{
+    state->revision = revision > state->revision ? revision : state->revision;
+}
+
 static void finish_users(struct builder *builder)
 {
     Strongroom__AuthState *next = &builder->next;
+    /* A later user or role must not get the revision of one that it replaces. */
+    for (size_t i = 0; i < next->n_users; i++) {
+        raise_revision(next, next->users[i]->created_revision);
+    }
+    for (size_t i = 0; i < next->n_roles; i++) {
+        raise_revision(next, next->roles[i]->created_revision);
+    }
     for (size_t i = 0; i < next->n_users; i++) {
         Strongroom__User *user = next->users[i];
         bool found = false;

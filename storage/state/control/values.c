@@ -10,6 +10,8 @@
 #include "proto/pending_action.h"
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_table.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/auth/users_command.h"
 
 _Static_assert(SR_CONTROL_ID_BYTES == 1 + SR_SUBJECT_ID_BYTES, "an ID identifies its subject");
 
@@ -31,15 +33,34 @@ static void append_part(struct sr_buf *name, struct sr_bytes part)
     sr_buf_append(name, part.data, part.size);
 }
 
-static void append_range(struct sr_buf *name, const char *role, ProtobufCBinaryData key,
-                         ProtobufCBinaryData range_end)
+static void append_range(struct sr_buf *name, const Strongroom__ControlPrincipal *role,
+                         ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
-    append_part(name, sr_bytes_of(role));
+    append_part(name, sr_bytes_of(role->name));
     append_part(name, sr_bytes_from(key));
     append_part(name, sr_bytes_from(range_end));
 }
 
-/* False: @value lacks a part of its name. */
+/* Whether @value has all of its messages. Only one from another source can lack any. */
+static bool is_complete(const Strongroom__ControlValue *value)
+{
+    switch (value->kind_case) {
+    case SR_CONTROL_KIND(USER):
+        return value->user->user != NULL;
+    case SR_CONTROL_KIND(PASSWORD):
+        return value->password->user != NULL;
+    case SR_CONTROL_KIND(GRANT):
+        return value->grant->user != NULL && value->grant->role != NULL;
+    case SR_CONTROL_KIND(PERMISSION):
+        return value->permission->role != NULL && value->permission->permission != NULL;
+    case SR_CONTROL_KIND(RULE):
+        return value->rule->role != NULL && value->rule->rule != NULL;
+    default:
+        return true;
+    }
+}
+
+/* False: @value has no name. */
 static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *value)
 {
     switch (value->kind_case) {
@@ -47,31 +68,26 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
     case SR_CONTROL_KIND(POLICY):
         return true; /* there is only one of each */
     case SR_CONTROL_KIND(USER):
-        sr_buf_append_text(name, value->user->name);
+        sr_buf_append_text(name, value->user->user->name);
         return true;
     case SR_CONTROL_KIND(PASSWORD):
-        sr_buf_append_text(name, value->password->user);
+        sr_buf_append_text(name, value->password->user->name);
         return true;
     case SR_CONTROL_KIND(GRANT):
-        append_part(name, sr_bytes_of(value->grant->user));
-        append_part(name, sr_bytes_of(value->grant->role));
+        append_part(name, sr_bytes_of(value->grant->user->name));
+        append_part(name, sr_bytes_of(value->grant->role->name));
         return true;
     case SR_CONTROL_KIND(ROLE):
-        sr_buf_append_text(name, value->role);
+        sr_buf_append_text(name, value->role->name);
         return true;
     case SR_CONTROL_KIND(PERMISSION):
-        if (value->permission->permission != NULL) {
-            append_range(name, value->permission->role, value->permission->permission->key,
-                         value->permission->permission->range_end);
-        }
-        return value->permission->permission != NULL;
+        append_range(name, value->permission->role, value->permission->permission->key,
+                     value->permission->permission->range_end);
+        return true;
     case SR_CONTROL_KIND(RULE):
-        if (value->rule->rule != NULL) {
-            append_range(name, value->rule->role, value->rule->rule->key,
-                         value->rule->rule->range_end);
-            sr_buf_append_u32(name, (uint32_t)value->rule->rule->kind);
-        }
-        return value->rule->rule != NULL;
+        append_range(name, value->rule->role, value->rule->rule->key, value->rule->rule->range_end);
+        sr_buf_append_u32(name, (uint32_t)value->rule->rule->kind);
+        return true;
     case SR_CONTROL_KIND(HOLD):
         sr_buf_append(name, value->hold->subject.data, value->hold->subject.len);
         return true;
@@ -97,7 +113,7 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
 static bool id_of_value(const Strongroom__ControlValue *value, uint8_t ret[SR_CONTROL_ID_BYTES])
 {
     SR_AUTO(sr_buf_close) struct sr_buf name = {0};
-    if (!append_name(&name, value)) {
+    if (!is_complete(value) || !append_name(&name, value)) {
         return false;
     }
     sr_control_id(value->kind_case, sr_buf_bytes(&name), ret);
@@ -142,9 +158,10 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
 struct messages {
     const void *list;
     size_t count;
+    const void *state; /* that has the list */
 };
 
-typedef void lister(void *message, struct sr_buf *out);
+typedef void lister(const void *state, void *message, struct sr_buf *out);
 
 static void *message_at(struct messages messages, size_t at)
 {
@@ -179,10 +196,10 @@ static void list_changed(struct messages before, struct messages after, lister *
         after.count--;
     }
     for (size_t i = first; i < before.count; i++) {
-        list(message_at(before, i), before_rows);
+        list(before.state, message_at(before, i), before_rows);
     }
     for (size_t i = first; i < after.count; i++) {
-        list(message_at(after, i), after_rows);
+        list(after.state, message_at(after, i), after_rows);
     }
 }
 
@@ -196,13 +213,31 @@ static void list_authentication(const Strongroom__AuthState *state, struct sr_bu
     }
 }
 
-static void list_user(void *message, struct sr_buf *out)
+static Strongroom__ControlPrincipal principal_of(char *name, uint64_t created_revision)
+{
+    Strongroom__ControlPrincipal principal = STRONGROOM__CONTROL_PRINCIPAL__INIT;
+    principal.name = name;
+    principal.created_revision = created_revision;
+    return principal;
+}
+
+/* The role root can be granted before it is created, so it always counts as the same role. */
+static Strongroom__ControlPrincipal granted_role(const Strongroom__AuthState *state, char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(state, name, &found);
+    return principal_of(
+        name, found && strcmp(name, SR_ROOT) != 0 ? state->roles[at]->created_revision : 0);
+}
+
+static void list_user(const void *state, void *message, struct sr_buf *out)
 {
     const Strongroom__User *from = message;
+    Strongroom__ControlPrincipal principal = principal_of(from->name, from->created_revision);
     Strongroom__ControlUser user = STRONGROOM__CONTROL_USER__INIT;
     Strongroom__ControlPassword password = STRONGROOM__CONTROL_PASSWORD__INIT;
     Strongroom__ControlGrant grant = STRONGROOM__CONTROL_GRANT__INIT;
-    user.name = password.user = grant.user = from->name;
+    user.user = password.user = grant.user = &principal;
     user.no_password = from->no_password;
     password.hash = from->hash;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(USER, user, &user);
@@ -212,19 +247,22 @@ static void list_user(void *message, struct sr_buf *out)
         sr_control_list_value(&value, out);
     }
     for (size_t i = 0; i < from->n_roles; i++) {
-        grant.role = from->roles[i];
+        Strongroom__ControlPrincipal role = granted_role(state, from->roles[i]);
+        grant.role = &role;
         value = SR_CONTROL_VALUE(GRANT, grant, &grant);
         sr_control_list_value(&value, out);
     }
 }
 
-static void list_role(void *message, struct sr_buf *out)
+static void list_role(const void *state, void *message, struct sr_buf *out)
 {
+    (void)state;
     const Strongroom__Role *from = message;
+    Strongroom__ControlPrincipal principal = principal_of(from->name, from->created_revision);
     Strongroom__ControlPermission permission = STRONGROOM__CONTROL_PERMISSION__INIT;
     Strongroom__ControlRule rule = STRONGROOM__CONTROL_RULE__INIT;
-    permission.role = rule.role = from->name;
-    Strongroom__ControlValue value = SR_CONTROL_VALUE(ROLE, role, from->name);
+    permission.role = rule.role = &principal;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(ROLE, role, &principal);
     sr_control_list_value(&value, out);
     for (size_t i = 0; i < from->n_permissions; i++) {
         permission.permission = from->permissions[i];
@@ -243,25 +281,27 @@ void sr_control_list_users(const Strongroom__AuthState *before, const Strongroom
 {
     list_authentication(before, before_rows);
     list_authentication(after, after_rows);
-    list_changed((struct messages){before->users, before->n_users},
-                 (struct messages){after->users, after->n_users}, list_user, before_rows,
+    list_changed((struct messages){before->users, before->n_users, before},
+                 (struct messages){after->users, after->n_users, after}, list_user, before_rows,
                  after_rows);
-    list_changed((struct messages){before->roles, before->n_roles},
-                 (struct messages){after->roles, after->n_roles}, list_role, before_rows,
+    list_changed((struct messages){before->roles, before->n_roles, before},
+                 (struct messages){after->roles, after->n_roles, after}, list_role, before_rows,
                  after_rows);
 }
 
 /* ---- The policy record ---- */
 
-static void list_hold(void *message, struct sr_buf *out)
+static void list_hold(const void *state, void *message, struct sr_buf *out)
 {
+    (void)state;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(HOLD, hold, message);
     sr_control_list_value(&value, out);
 }
 
 /* The grace period advances every second, and restarts in a takeover anyway. */
-static void list_action(void *message, struct sr_buf *out)
+static void list_action(const void *state, void *message, struct sr_buf *out)
 {
+    (void)state;
     Strongroom__V1__PendingAction action = *(const Strongroom__V1__PendingAction *)message;
     action.elapsed_ms = 0;
     action.is_counting = false;
@@ -270,8 +310,9 @@ static void list_action(void *message, struct sr_buf *out)
 }
 
 /* The other fields belong to the records. Some are keys, which an erasure must remove. */
-static void list_index(void *message, struct sr_buf *out)
+static void list_index(const void *state, void *message, struct sr_buf *out)
 {
+    (void)state;
     const Strongroom__V1__IndexStatus *from = message;
     Strongroom__V1__IndexStatus index = STRONGROOM__V1__INDEX_STATUS__INIT;
     index.name = from->name;
@@ -320,13 +361,13 @@ void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
     }
     list_revocations(before, common, before_rows);
     list_revocations(after, common, after_rows);
-    list_changed((struct messages){before->holds, before->n_holds},
-                 (struct messages){after->holds, after->n_holds}, list_hold, before_rows,
+    list_changed((struct messages){before->holds, before->n_holds, before},
+                 (struct messages){after->holds, after->n_holds, after}, list_hold, before_rows,
                  after_rows);
-    list_changed((struct messages){before->pending, before->n_pending},
-                 (struct messages){after->pending, after->n_pending}, list_action, before_rows,
-                 after_rows);
-    list_changed((struct messages){before->indexes, before->n_indexes},
-                 (struct messages){after->indexes, after->n_indexes}, list_index, before_rows,
-                 after_rows);
+    list_changed((struct messages){before->pending, before->n_pending, before},
+                 (struct messages){after->pending, after->n_pending, after}, list_action,
+                 before_rows, after_rows);
+    list_changed((struct messages){before->indexes, before->n_indexes, before},
+                 (struct messages){after->indexes, after->n_indexes, after}, list_index,
+                 before_rows, after_rows);
 }

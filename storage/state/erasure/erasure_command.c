@@ -325,6 +325,9 @@ static int check_unchanged(struct step *step, struct sr_err *err)
 
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
+    if (step->builder->repeats_erasure) {
+        return destroy(step, err);
+    }
     const struct sr_hidden_subject *hidden = step->hidden;
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(step->change.view);
     bool is_held = sr_hold_of(policy, step->keys.begin) != NULL;
@@ -335,9 +338,6 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     }
     if (step->error != SR_API_NONE) {
         return SR_OK;
-    }
-    if (step->builder->repeats_erasure) {
-        return destroy(step, err);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         return hidden != NULL || grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);

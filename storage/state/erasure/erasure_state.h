@@ -47,8 +47,9 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err);
 /* For a takeover, on a store without threads: erases the subject @id at once, because another
- * cluster has done so. request->subject is its prefix. It is empty if the store has no record of
- * the subject, which must then have a key; only that is destroyed. Fails only if the store fails.
+ * cluster has done so. The caller has checked for a hold. request->subject is its prefix. It is
+ * empty if the store has no record of the subject, which must then have a key; only that is
+ * destroyed. Fails only if the store fails.
  */
 int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_BYTES],
                       Strongroom__ErasureErase *request, uint64_t wall_ms,

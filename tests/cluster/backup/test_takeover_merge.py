@@ -9,6 +9,8 @@ import shutil
 import pytest
 
 from harness.audit import cluster as audited
+from harness.audit.report import Report
+from harness.audit.report_cluster import add_users
 from harness.auth.tls import connect
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.restore import listing
@@ -76,6 +78,16 @@ def merged(result):
     return {kind: count for kind, count in findings(result).get("merged", {}).items() if kind != "type" and count}
 
 
+def copy_disk(site):
+    """Returns the disk of a member that misses all later changes."""
+    assert site.first.stop() == 0
+    stale = RecoverySource(site.first)
+    stale.data_dir = shutil.copytree(site.first.data_dir, site.path / "stale")
+    backdate(stale.data_dir)
+    site.cluster.start()
+    return stale
+
+
 # ---- The source's own later changes ----
 
 def test_a_restore_from_the_older_of_two_targets_has_the_changes_at_the_other(site):
@@ -120,12 +132,8 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
     before = cluster.revision()
     hide(cluster, 3)
     hide(cluster, 4)
-    assert node.stop() == 0
-    stale = RecoverySource(node)
-    stale.data_dir = shutil.copytree(node.data_dir, site.path / "stale")
-    backdate(stale.data_dir)
+    stale = copy_disk(site)
 
-    cluster.start()
     hide(cluster, 1)
     erase(cluster, 2)
     run(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
@@ -165,6 +173,56 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
     assert_has_the_changes(restored)
     run(restored, "erase person/1/ --cancel --reason mistake --yes")
     assert readable(restored) == [1, 3, 4, 5]
+
+
+def test_a_new_policy_does_not_skip_an_erasure_below_a_later_pattern(site):
+    site.add_target("second")
+    site.run()
+    run(site.cluster, "put staff/1/notes a")
+    site.back_up(site.cluster)
+    with unreachable(site.target):
+        site.cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
+        # It takes effect, and then fails because one target is missing.
+        run(site.cluster, "erase staff/1/ --reason request --yes --wait 0", check=False)
+        assert site.cluster.strongroom("get", "staff/1/notes", check=False).stdout == ""
+        back_up_changes(site.cluster, slice(1, None))
+        site.first.kill()
+    new = site.spare()
+    assert accept_losses(site.restore_on(new, "--new-policy"), LATER_BACKUPS).returncode == 0
+    new.start()
+    assert [one.subject for one in status(new.nodes[0]).hidden] == [b"staff/1/"]
+
+
+def test_a_recovery_reads_the_target_that_a_later_policy_names(site):
+    site.run()
+    run(site.cluster, "user add leaver --no-password")
+    stale = copy_disk(site)
+    (site.path / "second").mkdir()
+    site.cluster.apply_policy({"backup.targets": [*site.first.backup["targets"], {"name": "second", "url": f"file://{site.path}/second"}]})
+    wait_for(lambda: any(site.path.glob("second/*/full/*.srm")), "a backup at the second target")
+    back_up_changes(site.cluster)
+    with unreachable(site.target):
+        run(site.cluster, "user delete leaver")
+        back_up_changes(site.cluster, slice(1, None))
+        site.first.kill()
+    move(site.first, "recovered")
+    rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
+    assert accept_losses(rejected, LATER_BACKUPS).returncode == 0
+    site.cluster.start()
+    assert users(site.cluster) == []
+
+
+def test_a_recovery_keeps_the_time_without_authentication_in_the_report(site):
+    audited.configure([site.first])
+    site.run()
+    stale = copy_disk(site)
+    add_users(site.cluster)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    move(site.first, "recovered")
+    assert accept_losses(recover(site.cluster, site.first, [stale], "--takeover-key", site.key), LATER_BACKUPS).returncode == 0
+    site.cluster.start()
+    Report(site.cluster).expect("access", "attention", "Authentication was disabled")
 
 
 # ---- Later clusters ----

@@ -15,6 +15,7 @@
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
 #include "tests/unit/environment.h"
+#include "tests/unit/storage/target/memory_target.h"
 
 static inline void write_keys(struct world *world, unsigned count)
 {
@@ -135,6 +136,21 @@ static inline void uploaded_name(struct world *world, enum sr_archive_kind kind,
     assert_in_range(index, 0, count - 1);
     strcpy(out, objects.names[index]);
     sr_free(objects.names);
+}
+
+/* Copies all uploaded objects to an in-memory bucket, where faults can be injected. */
+static inline void uploaded_copy_all(struct world *world, struct memory_bucket *bucket)
+{
+    static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
+    for (size_t k = 0; k < 2; k++) {
+        struct objects objects = world_objects(world, kinds[k]);
+        for (size_t i = 0; i < objects.count; i++) {
+            struct memory_object *object = memory_add(bucket, objects.names[i]);
+            sr_buf_close(&object->data); /* it may already exist */
+            object->data = uploaded_read(world, objects.names[i]);
+        }
+        sr_free(objects.names);
+    }
 }
 
 /* ---- Plans ---- */

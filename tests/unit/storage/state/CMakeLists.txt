@@ -25,4 +25,4 @@ strongroom_test(state_backups backup/test_backups.c sr_archive LABELS single-thr
 strongroom_test(key_ranges auth/test_key_ranges.c sr_archive LABELS single-threaded)
 strongroom_test(state_users auth/test_users.c sr_archive LABELS single-threaded)
 strongroom_test(state_policy policy/test_policy.c sr_archive LABELS single-threaded)
-strongroom_test(control_install control/test_install.c sr_archive LABELS single-threaded)
+strongroom_test(control_install control/test_install.c sr_archive)

@@ -461,21 +461,6 @@ static void test_a_gap_followed_by_a_full_backup(void **state)
 
 /* ---- Unreadable and unlisted backups ---- */
 
-/* Copies all uploaded objects to an in-memory bucket, where faults can be injected. */
-static void copy_all(struct world *world, struct memory_bucket *bucket)
-{
-    static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
-    for (size_t k = 0; k < 2; k++) {
-        struct objects objects = world_objects(world, kinds[k]);
-        for (size_t i = 0; i < objects.count; i++) {
-            struct memory_object *object = memory_add(bucket, objects.names[i]);
-            sr_buf_close(&object->data); /* it may already exist */
-            object->data = uploaded_read(world, objects.names[i]);
-        }
-        sr_free(objects.names);
-    }
-}
-
 static int plan_of(struct memory_bucket *bucket, const struct sr_restore_options *options,
                    struct sr_plan **ret, struct sr_err *err)
 {
@@ -495,7 +480,7 @@ static void test_a_manifest_in_cold_storage_fails_only_plans_that_need_it(void *
     char first[SR_OBJECT_NAME_BYTES_MAX];
     char second[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    copy_all(world, &bucket);
+    uploaded_copy_all(world, &bucket);
     uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, first);
     uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, second);
     memory_get_object(&bucket, first)->unreadable = true;
@@ -533,12 +518,12 @@ static void test_a_pruned_backup_that_still_exists_is_usable(void **state)
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     (void)state;
-    copy_all(world, &bucket);
+    uploaded_copy_all(world, &bucket);
     world->config.retention.last = 1;
     world->config.retention.incremental_days = 0;
     run_full_backup(world);
     run_full_backup(world);
-    copy_all(world, &bucket);
+    uploaded_copy_all(world, &bucket);
     struct objects left = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(left.count, 2);
     sr_free(left.names);

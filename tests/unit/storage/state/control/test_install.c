@@ -277,6 +277,19 @@ static void a_grant_does_not_apply_to_a_later_user_with_the_same_name(void **sta
     assert_string_equal(users_text(&own), "ann:two:");
 }
 
+static void nor_does_a_grant_with_a_higher_stamp_than_that_user(void **state)
+{
+    (void)state;
+    both(add_role("care"));
+    both(add_user("ann", "one"));
+    applied(&own, delete_user("ann"));
+    applied(&own, add_user("ann", "two"));
+    later(&other);
+    applied(&other, grant_role("ann", "care"));
+    merge_other();
+    assert_string_equal(users_text(&own), "ann:two:");
+}
+
 static void authentication_keeps_a_root(void **state)
 {
     (void)state;
@@ -485,11 +498,38 @@ static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
     put_record(&own, "p/2/a");
     applied(&own, place_hold("p/1/"));
     applied(&own, hide("p/2/"));
-    later(&other);
+    later(&other); /* within one cluster, a hold with a higher index would follow the erasure */
     erase_completely(&other, "p/1/");
     applied(&other, place_hold("p/2/"));
     assert_int_equal(merge_other().held_erasures, 2);
     assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
+}
+
+static void a_hold_on_a_person_who_has_returned_revives_nothing(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    later(&other);
+    erase_completely(&other, "p/1/");
+    applied(&other, place_hold("p/1/"));
+    assert_int_equal(merge_other().held_erasures, 0);
+    assert_int_equal(live_records("p/1/a"), 0);
+}
+
+/* Otherwise the later requester could confirm the request. */
+static void a_later_request_replaces_a_canceled_one(void **state)
+{
+    (void)state;
+    Strongroom__Command *again = hide("p/1/");
+    again->erasure->erase->requester = name_of("bob");
+    both(hide("p/1/"));
+    applied(&other, cancel("p/1/"));
+    applied(&other, again);
+    merge_other();
+    const struct sr_hidden_subject *hidden =
+        sr_subjects_row_hidden(own.store->subjects, subject_of("p/1/").row);
+    assert_string_equal(hidden->requester, "bob");
+    sr_hidden_subject_unref(hidden);
 }
 
 static void subject_keys_that_are_later_than_a_row_override_it(void **state)
@@ -507,7 +547,7 @@ static void a_row_with_the_value_of_another_name_is_rejected(void **state)
 {
     (void)state;
     struct sr_audit_origin origin = {0};
-    Strongroom__ControlValue value = SR_CONTROL_VALUE(ROLE, role, name_of("care"));
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(REVOCATION, revocation, 7);
     LIST rows = {0};
     sr_control_list_value(&value, &rows);
     rows.data[1] ^= 1;
@@ -528,6 +568,7 @@ int main(void)
         TEST(an_incremental_backup_has_the_rows_from_its_first_revision_on),
         TEST(a_password_in_one_cluster_does_not_undo_a_revocation_in_another),
         TEST(a_grant_does_not_apply_to_a_later_user_with_the_same_name),
+        TEST(nor_does_a_grant_with_a_higher_stamp_than_that_user),
         TEST(authentication_keeps_a_root),
         TEST(any_two_histories_merge_to_the_same_valid_access),
         TEST(a_pending_release_does_not_apply_to_a_later_hold),
@@ -537,6 +578,8 @@ int main(void)
         TEST(erasures_requests_and_cancellations_are_repeated),
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),
+        TEST(a_hold_on_a_person_who_has_returned_revives_nothing),
+        TEST(a_later_request_replaces_a_canceled_one),
         TEST(subject_keys_that_are_later_than_a_row_override_it),
         TEST(a_row_with_the_value_of_another_name_is_rejected),
     };
