@@ -175,6 +175,9 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
         .signing_key = sr_bytes_from(catalog->public_key),
         .policy_ms = best->written_ms,
         .policy = has_policy ? &recover->old_policy.policy : NULL};
+    /* The disk's last index would not do: the others may have changed the policy at a lower one,
+     * if its last entries were never committed. */
+    SR_TRY(takeover_read_policy_stamp(best->store, &parent.policy_stamp, &recover->err));
     SR_TRY(takeover_read_keys(takeover, recover->ctx, NULL, &recover->err));
     if (recover->rehearsal_ms != 0) {
         takeover_rehearse(takeover, recover->config, &parent);

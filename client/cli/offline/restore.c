@@ -386,6 +386,11 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
         .policy_ms = plan->newest->body->started_ms,
         .policy = read_old_policy(restore) ? &restore->old_policy : NULL};
+    if (parent.policy != NULL) {
+        parent.policy_stamp =
+            (struct sr_control_stamp){parent.generation.number, parent.generation.start_ms,
+                                      parent.generation.cluster_id, parent.index};
+    }
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     if (restore->rehearsal_ms != 0) {
         takeover_rehearse(&restore->takeover, restore->config, &parent);

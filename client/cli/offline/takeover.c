@@ -93,7 +93,7 @@ void takeover_add_source(struct takeover *takeover, struct sr_target_config sett
 /* A target that is known already keeps its settings, which may have credentials from the command
  * line. But only a policy knows for certain where the heartbeats are. */
 static void add_targets(struct takeover *takeover, const struct sr_config *config,
-                        const struct sr_policy *policy, bool is_of_parent)
+                        const struct sr_policy *policy, bool is_of_cluster)
 {
     SR_AUTO_PTR(sr_free)
     struct sr_config_backup *backup = sr_config_backup_with_access(
@@ -111,7 +111,7 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
         if (takeover->targets[at].keys == NULL) { /* it has not been surveyed yet */
             takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
         }
-        takeover->targets[at].is_in_policy |= is_of_parent;
+        takeover->targets[at].is_in_policy |= is_of_cluster;
     }
 }
 
@@ -322,8 +322,7 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
 {
     const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
     const Strongroom__Generation *generation = &parent->generation;
-    struct sr_control_stamp known = {generation->number, generation->start_ms,
-                                     generation->cluster_id, parent->index};
+    struct sr_control_stamp known = parent->policy_stamp;
     size_t surveyed = 0;
     sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
     /* The configuration can be later than the source, and name a target that it does not know. */
@@ -338,11 +337,17 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
             takeover_target_survey(target, generation, number, &takeover->clusters);
         }
         takeover_read_targets(takeover, parent, policy);
-        if (round == TAKEOVER_LATER_POLICIES_MAX) {
+        SR_AUTO(sr_policy_close) struct sr_policy excess = {0};
+        bool has_room = round < TAKEOVER_LATER_POLICIES_MAX;
+        struct sr_policy *later = has_room ? &takeover->later_policies[round] : &excess;
+        if (!takeover_find_later_policy(takeover, &known, later)) {
+            return;
+        }
+        if (has_room) {
+            add_targets(takeover, config, later, true);
+        } else {
             losses_add(&takeover->losses, "restore from the last target that was read",
                        "the backups have moved too often: there may be later targets");
-        } else if (takeover_find_later_policy(takeover, &known, &takeover->later_policies[round])) {
-            add_targets(takeover, config, &takeover->later_policies[round], false);
         }
     }
 }

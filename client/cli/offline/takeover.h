@@ -44,6 +44,8 @@ struct takeover_parent {
     struct sr_bytes signing_key;              /* of its backups; empty: it has none */
     const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
     uint64_t policy_ms;             /* a time at which it had that policy, by its own clock */
+    /* A policy with a higher stamp replaces that one. Zero if it is unknown. */
+    struct sr_control_stamp policy_stamp;
     /* The highest generation that its disks know of, if that is a later one; otherwise zero. */
     Strongroom__Generation superseded_by;
 };
@@ -102,6 +104,10 @@ void takeover_read_source(struct takeover *takeover, const struct sr_control_sou
  * @policy is the parent's, or stands in for it. */
 void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
                            const struct sr_policy *policy);
+/* Sets @ret to the stamp of the policy in the flushed @store, or to zero. Fails as sr_control_read.
+ */
+int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *ret,
+                               struct sr_err *err);
 /* If the rows have a policy with a higher stamp than @after, sets @after to that, and the zeroed
  * @ret to the policy, which the caller closes. */
 bool takeover_find_later_policy(const struct takeover *takeover, struct sr_control_stamp *after,

@@ -16,6 +16,7 @@
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
 #include "storage/backup/takeover/takeover_key.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/control/rows.h"
 #include "storage/state/control/values.h"
 
@@ -129,17 +130,38 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
     progress_clear();
 }
 
+/* ---- Later policies ---- */
+
+/* @ret borrows from the merged list @rows. */
+static bool find_policy_row(const struct sr_buf *rows, struct sr_control_row *ret)
+{
+    struct sr_reader reader = sr_reader_of(rows->data, rows->size);
+    while (sr_control_row_read(&reader, ret)) {
+        if (ret->id[0] == SR_CONTROL_KIND(POLICY)) {
+            return ret->value.size > 0;
+        }
+    }
+    return false;
+}
+
+int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *ret,
+                               struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_wipe) struct sr_buf rows = {0};
+    struct sr_control_row row;
+    SR_TRY(sr_view_open(store, &view, err));
+    SR_TRY(sr_control_read(view, 0, &rows, err));
+    *ret = find_policy_row(&rows, &row) ? row.stamp : (struct sr_control_stamp){0};
+    return SR_OK;
+}
+
 bool takeover_find_later_policy(const struct takeover *takeover, struct sr_control_stamp *after,
                                 struct sr_policy *ret)
 {
-    struct sr_reader reader =
-        sr_reader_of(takeover->control_rows.data, takeover->control_rows.size);
     struct sr_control_row row;
-    bool is_found = false;
-    while (!is_found && sr_control_row_read(&reader, &row)) {
-        is_found = row.id[0] == SR_CONTROL_KIND(POLICY);
-    }
-    if (!is_found || row.value.size == 0 || sr_control_stamp_compare(row.stamp, *after) <= 0) {
+    if (!find_policy_row(&takeover->control_rows, &row) ||
+        sr_control_stamp_compare(row.stamp, *after) <= 0) {
         return false;
     }
     *after = row.stamp;
@@ -151,6 +173,8 @@ bool takeover_find_later_policy(const struct takeover *takeover, struct sr_contr
            sr_policy_unpack(value->policy->settings, value->policy->n_settings, ret, &ignored) ==
                SR_OK;
 }
+
+/* ---- The result ---- */
 
 void takeover_print_merged(const struct sr_control_installed *merged)
 {
@@ -170,5 +194,11 @@ void takeover_print_merged(const struct sr_control_installed *merged)
         output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "
                        "because they have a legal hold: see `strongroom hold list`",
                        merged->held_erasures);
+    }
+    if (merged->conflicting_erasures > 0) {
+        output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "
+                       "because their pattern conflicts with this cluster's. Erase them again; "
+                       "the audit log's entries restore.merge name the pattern",
+                       merged->conflicting_erasures);
     }
 }

@@ -17,7 +17,7 @@ struct takeover_target {
     const char *keys_url; /* its subject_keys_url; NULL: it has none */
     bool is_source;       /* the new cluster gets its records from here */
     bool is_read_only;    /* for a rehearsal */
-    bool is_in_policy;    /* of the parent */
+    bool is_in_policy;    /* the parent's, or a later one */
 
     struct sr_err err; /* status SR_OK: the target is usable */
     bool is_readable;  /* it can be, even if it accepts no writes */

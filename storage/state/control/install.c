@@ -113,7 +113,7 @@ static void describe_value(const Strongroom__ControlValue *value,
         break;
     case SR_CONTROL_KIND(HIDDEN):
         sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
-                                 sr_bytes_from(value->hidden->subject));
+                                 sr_bytes_from(value->hidden->request->subject));
         break;
     default:
         break;
@@ -213,7 +213,8 @@ static struct sr_control_installed count_rows(const struct sr_control_install *i
         .revocations =
             newer_rows(install, SR_CONTROL_KIND(REVOCATION), SR_CONTROL_KIND(REVOCATION)).count,
         .erasures = newer_rows(install, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE)).count,
-        .held_erasures = install->held_erasures};
+        .held_erasures = install->held_erasures,
+        .conflicting_erasures = install->conflicting_erasures};
     counts.policy =
         install->newer.count - counts.users - counts.holds - counts.revocations - counts.erasures;
     return counts;

@@ -32,6 +32,8 @@ struct sr_control_installed {
     /* Erasures that were not carried out, because another source has a legal hold on the subject.
      */
     uint64_t held_erasures;
+    /* Those that were not, because the store cannot have their subject pattern beside its own. */
+    uint64_t conflicting_erasures;
 };
 
 /* The log entry as of which a restore has the subject keys. Zeros: they came with the records. */

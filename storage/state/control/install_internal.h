@@ -20,6 +20,7 @@ struct sr_control_install {
     struct sr_control_index merged; /* those, and the store's own that they do not replace */
     struct sr_arena arena;          /* for unpacked values; reset after each part */
     uint64_t held_erasures;
+    uint64_t conflicting_erasures;
 };
 
 /* Consecutive rows of an index. */

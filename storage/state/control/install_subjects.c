@@ -2,7 +2,7 @@
  *
  * Repeats the erasures, the requests for them, and the cancellations that other sources have.
  *
- *   1. add the subject patterns of the merged policy, which those may need;
+ *   1. add the subject patterns that those rows name;
  *   2. erase: the row has only the subject's ID, so the records are scanned for its prefix;
  *   3. hide or show each subject, as its newer row requires.
  *
@@ -15,6 +15,7 @@
  */
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/secret.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
@@ -135,47 +136,70 @@ static int erase(struct sr_control_install *install, const struct sr_control_row
 
 /* ---- Patterns ---- */
 
-static int configure(struct sr_control_install *install, const struct sr_policy *policy,
-                     struct sr_err *err)
+static bool has_pattern(const struct sr_control_install *install, const char *pattern)
+{
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(install->store, SR_SYSTEM_ERASURE);
+    return sr_erasure_has_pattern(state, pattern);
+}
+
+/* Starts the new cluster's own key epoch, unless it has one, and adds @pattern, which may be NULL.
+ * A pattern that overlaps one of the store's, or exceeds their limit, is silently left out. */
+static int configure(struct sr_control_install *install, char *pattern, struct sr_err *err)
 {
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, (struct sr_bytes){0});
     Strongroom__ErasureConfigure patterns = STRONGROOM__ERASURE_CONFIGURE__INIT;
-    patterns.patterns = policy->erasure.subjects;
-    patterns.n_patterns = policy->erasure.subjects_count;
+    patterns.patterns = &pattern;
+    patterns.n_patterns = pattern != NULL;
     patterns.random = request.message.random;
     patterns.lineage = sr_random_id();
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CONFIGURE, configure, &patterns);
     SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
                             &(struct sr_reply){0}, &request.error, err));
-    return finish_request(install, &request, err);
+    return request.error == SR_API_SUBJECT_PATTERN ? SR_OK : finish_request(install, &request, err);
 }
 
-/* Takes them from the row, because --new-policy has removed the policy from the state. This also
- * starts the new cluster's own key epoch, unless a restore has done that. */
-static int add_patterns(struct sr_control_install *install, struct sr_err *err)
+/* Failing instead would leave the operator without any way to take over. */
+static int report_conflict(struct sr_control_install *install, const struct sr_control_row *row,
+                           const char *pattern, struct sr_err *err)
 {
-    struct sr_control_rows rows =
-        sr_control_rows_of(&install->merged, SR_CONTROL_KIND(POLICY), SR_CONTROL_KIND(POLICY));
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
+    char id[2 * SR_CONTROL_ID_BYTES + 1];
+    install->conflicting_erasures++;
+    sr_audit_detail(&description, "not_erased", "conflict");
+    sr_audit_detail_text(&description, "pattern", pattern);
+    sr_audit_detail(&description, "row", "%s", sr_hex(row->id, sizeof(row->id), id));
+    SR_TRY(sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 (struct sr_bytes){0}, err));
+    return sr_store_flush_if_full(install->store, err);
+}
+
+/* @row is of a hidden or an erased subject, and no tombstone. */
+static int add_pattern(struct sr_control_install *install, const struct sr_control_row *row,
+                       struct sr_err *err)
+{
     Strongroom__ControlValue *value = NULL;
-    if (rows.count == 0 || rows.list[0].value.size == 0) {
+    sr_arena_reset(&install->arena);
+    SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+    char *pattern = value->kind_case == SR_CONTROL_KIND(HIDDEN) ? value->hidden->pattern
+                                                                : value->erasure->pattern;
+    if (has_pattern(install, pattern)) {
         return SR_OK;
     }
-    SR_TRY(sr_control_value_unpack(&rows.list[0], &install->arena, &value, err));
-    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
-    SR_TRY(sr_policy_unpack(value->policy->settings, value->policy->n_settings, &policy, err));
-    return policy.erasure.subjects_count > 0 ? configure(install, &policy, err) : SR_OK;
+    SR_TRY(configure(install, pattern, err));
+    return has_pattern(install, pattern) ? SR_OK : report_conflict(install, row, pattern, err);
 }
 
 /* ---- Holds ---- */
 
 /* Returns the hold on the subject of @row, or NULL. Both rows end with the subject's ID. */
-static const struct sr_control_row *find_hold(const struct sr_control_install *install,
+static const struct sr_control_row *find_hold(const struct sr_control_index *index,
                                               const struct sr_control_row *row)
 {
     uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(HOLD)};
     memcpy(id + 1, row->id + 1, SR_SUBJECT_ID_BYTES);
-    const struct sr_control_row *hold = sr_control_index_find(&install->merged, id);
+    const struct sr_control_row *hold = sr_control_index_find(index, id);
     return hold != NULL && hold->value.size > 0 ? hold : NULL;
 }
 
@@ -191,23 +215,35 @@ static int keep_held(struct sr_control_install *install, struct sr_bytes subject
                                  sr_buf_bytes(&description.keys), err);
 }
 
-/* Sets @ret to the hold that prevents the erasure @row, or to NULL. A person can return after an
- * erasure and then get a hold, which is no reason to revive the erased records. The hold's epoch
- * shows that. It is missing once the erased subject has been removed from the table, and then the
- * order of the stamps does, if one cluster has made both. */
-static int find_preventing_hold(struct sr_control_install *install,
-                                const struct sr_control_row *row,
-                                const Strongroom__V1__LegalHold **ret, struct sr_err *err)
+/* A person can return after an erasure and then get a hold, which is no reason to revive the erased
+ * records. The hold's epoch shows that. It is missing once the erased subject has been removed from
+ * the table, and then the order of the stamps does, if one cluster has made both. */
+static bool follows_erasure(const struct sr_control_install *install,
+                            const struct sr_control_row *hold,
+                            const Strongroom__ControlValue *value,
+                            const struct sr_control_row *erasure)
 {
-    const struct sr_control_row *hold = find_hold(install, row);
+    return value->hold->erased_epoch > info_of(install, erasure).erased ||
+           (hold->stamp.cluster_id == erasure->stamp.cluster_id &&
+            hold->stamp.index > erasure->stamp.index);
+}
+
+/* Sets @ret to whether a hold prevents the erasure @row.
+ *
+ * A hold that follows the erasure can have replaced the store's own, which covers the records here.
+ * That one still counts, unless the erasing cluster had placed it, and so must have released it. */
+static int is_prevented(struct sr_control_install *install, const struct sr_control_row *row,
+                        bool *ret, struct sr_err *err)
+{
+    const struct sr_control_row *hold = find_hold(&install->merged, row);
+    const struct sr_control_row *own = find_hold(&install->own, row);
     Strongroom__ControlValue *value = NULL;
-    *ret = NULL;
+    *ret = false;
     if (hold != NULL) {
+        sr_arena_reset(&install->arena);
         SR_TRY(sr_control_value_unpack(hold, &install->arena, &value, err));
-        bool follows_erasure = value->hold->erased_epoch > info_of(install, row).erased ||
-                               (hold->stamp.cluster_id == row->stamp.cluster_id &&
-                                hold->stamp.index > row->stamp.index);
-        *ret = follows_erasure ? NULL : value->hold;
+        *ret = !follows_erasure(install, hold, value, row) ||
+               (own != NULL && own->stamp.cluster_id != row->stamp.cluster_id);
     }
     return SR_OK;
 }
@@ -264,9 +300,9 @@ static int find_prefixes(struct sr_control_install *install, struct sr_keys_poin
 static int erase_unless_held(struct sr_control_install *install, const struct sr_control_row *row,
                              struct sr_bytes prefix, struct sr_err *err)
 {
-    const Strongroom__V1__LegalHold *hold = NULL;
-    SR_TRY(find_preventing_hold(install, row, &hold, err));
-    if (hold == NULL) {
+    bool is_held = false;
+    SR_TRY(is_prevented(install, row, &is_held, err));
+    if (!is_held) {
         return erase(install, row, prefix, err);
     }
     /* A held subject comes here again without its prefix, and is reported only once. */
@@ -314,7 +350,7 @@ static bool is_same_request(const struct sr_control_install *install, uint32_t r
     return is_same;
 }
 
-/* A held subject is left to sr_control_show_held_subjects. */
+/* A held subject is left to sr_control_show_held_subjects. A missing pattern has been reported. */
 static int install_hidden(struct sr_control_install *install, const struct sr_control_row *row,
                           struct sr_err *err)
 {
@@ -325,27 +361,30 @@ static int install_hidden(struct sr_control_install *install, const struct sr_co
     }
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
-    if (find_hold(install, row) != NULL ||
-        (info.is_hidden && is_same_request(install, info.row, value->hidden))) {
+    const Strongroom__HiddenSubject *request = value->hidden->request;
+    if (find_hold(&install->merged, row) != NULL || !has_pattern(install, value->hidden->pattern) ||
+        (info.is_hidden && is_same_request(install, info.row, request))) {
         return SR_OK;
     }
     if (info.is_hidden) {
         SR_TRY(show(install, info.row, err));
     }
-    return hide(install, value->hidden, err);
+    return hide(install, request, err);
 }
 
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
                                 struct sr_err *err)
 {
-    if (sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE))
-            .count == 0) {
+    struct sr_control_rows all =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE));
+    for (size_t i = 0; i < all.count; i++) {
+        SR_TRY(all.list[i].value.size > 0 ? add_pattern(install, &all.list[i], err) : SR_OK);
+    }
+    /* Without patterns, this state has no subjects. */
+    if (all.count == 0 || install->store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return SR_OK;
     }
-    SR_TRY(add_patterns(install, err));
-    if (install->store->system_records[SR_SYSTEM_ERASURE] == NULL) {
-        return SR_OK; /* without patterns, this state has no subjects */
-    }
+    SR_TRY(configure(install, NULL, err));
     SR_TRY(install_erasures(install, keys, err));
     struct sr_control_rows rows =
         sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(HIDDEN));
@@ -370,7 +409,7 @@ int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_
         if (info.is_hidden) {
             SR_TRY(show(install, info.row, err));
         } else if (is_requested) { /* or a later takeover would hide it after the release */
-            sr_control_stamp_hidden(install->store, id + 1, NULL);
+            sr_control_stamp_hidden(install->store, id + 1, NULL, NULL);
         }
         if (info.is_hidden || is_requested) {
             SR_TRY(keep_held(install, subject, err));

@@ -92,11 +92,14 @@ static void stamp_subject(struct sr_store *store, Strongroom__ControlValue__Kind
 }
 
 void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
-                             const struct sr_hidden_subject *hidden)
+                             const char *pattern, const struct sr_hidden_subject *hidden)
 {
     Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
-    Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &request);
+    Strongroom__ControlHidden row = STRONGROOM__CONTROL_HIDDEN__INIT;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &row);
     if (hidden != NULL) {
+        row.pattern = sr_unconst(pattern);
+        row.request = &request;
         request.subject = sr_binary_from(hidden->prefix);
         request.time_ms = hidden->time_ms;
         request.requester = sr_unconst(hidden->requester);
@@ -106,8 +109,11 @@ void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT
 }
 
 /* The row is kept forever, so it must not name the person. */
-void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES])
+void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                              const char *pattern)
 {
-    Strongroom__ControlValue value = SR_CONTROL_VALUE(ERASURE, erasure, true);
+    Strongroom__ControlErasure row = STRONGROOM__CONTROL_ERASURE__INIT;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(ERASURE, erasure, &row);
+    row.pattern = sr_unconst(pattern);
     stamp_subject(store, SR_CONTROL_KIND(ERASURE), id, &value);
 }

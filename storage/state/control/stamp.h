@@ -21,11 +21,13 @@ void sr_control_stamp_users(struct sr_store *store, const Strongroom__AuthState 
 void sr_control_stamp_policy(struct sr_store *store, const Strongroom__V1__PolicyState *before,
                              const Strongroom__V1__PolicyState *after);
 
-/* Records that the subject @id is now hidden as @hidden describes, or with NULL no longer hidden.
- */
+/* The @pattern of these two is the subject pattern that matches the subject @id. */
+
+/* Records that the subject is now hidden as @hidden describes, or with NULL no longer hidden. */
 void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
-                             const struct sr_hidden_subject *hidden);
-/* Records that the subject @id was erased. */
-void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES]);
+                             const char *pattern, const struct sr_hidden_subject *hidden);
+/* Records that the subject was erased. */
+void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                              const char *pattern);
 
 #endif

@@ -103,7 +103,11 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
         sr_buf_append_text(name, value->index->name);
         return true;
     case SR_CONTROL_KIND(HIDDEN):
-        sr_buf_append(name, value->hidden->subject.data, value->hidden->subject.len);
+        if (value->hidden->request == NULL) {
+            return false;
+        }
+        sr_buf_append(name, value->hidden->request->subject.data,
+                      value->hidden->request->subject.len);
         return true;
     default:
         return false;

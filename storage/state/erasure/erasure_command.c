@@ -147,6 +147,18 @@ static int charge(struct step *step, bool rewrites, struct sr_err *err)
     return status;
 }
 
+/* Empty only if a takeover repeats the erasure of a subject without records. */
+static const char *pattern_of(const struct step *step)
+{
+    const Strongroom__ErasureState *state = &step->builder->state;
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (sr_subject_size(state->patterns[i]->text, step->keys.begin) > 0) {
+            return state->patterns[i]->text;
+        }
+    }
+    return "";
+}
+
 /* ---- Hiding ---- */
 
 /* Puts @key again, with its value and its lease. */
@@ -176,7 +188,7 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
     hidden.revision = sr_change_revision(&step->change);
     sr_subjects_hide(step->table, step->subject.id, step->hidden == NULL ? &hidden : NULL,
                      hidden.revision);
-    sr_control_stamp_hidden(step->change.store, step->subject.id,
+    sr_control_stamp_hidden(step->change.store, step->subject.id, pattern_of(step),
                             step->hidden == NULL ? &hidden : NULL);
     sr_subjects_advance(step->table, NULL);
     enter_epoch(state, step->command->random);
@@ -283,9 +295,9 @@ static int destroy(struct step *step, struct sr_err *err)
     SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
     sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
     if (step->hidden != NULL) {
-        sr_control_stamp_hidden(builder->store, step->subject.id, NULL);
+        sr_control_stamp_hidden(builder->store, step->subject.id, NULL, NULL);
     }
-    sr_control_stamp_erasure(builder->store, step->subject.id);
+    sr_control_stamp_erasure(builder->store, step->subject.id, pattern_of(step));
     /* A restore of any backup needs the row in order to omit legacy values. */
     entry->had_key = sr_subjects_erase(step->table, step->subject.id, step->command->random.data,
                                        entry->has_copies ? 0 : entry->revision);

@@ -206,6 +206,11 @@ def test_a_recovery_reads_the_target_that_a_later_policy_names(site):
         back_up_changes(site.cluster, slice(1, None))
         site.first.kill()
     move(site.first, "recovered")
+    with unreachable(site.path / "second"):
+        (site.path / "second").mkdir()  # a mount point without its file system
+        rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
+        assert any("second has nothing of this store" in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr
+        shutil.rmtree(site.path / "second")
     rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
     assert accept_losses(rejected, LATER_BACKUPS).returncode == 0
     site.cluster.start()

@@ -95,6 +95,21 @@ static struct sr_control_installed merge_other(void)
     return install_rows(&own, &rows, (struct sr_keys_point){0});
 }
 
+/* As merge_other, but as if a later cluster had made all of those changes. */
+static struct sr_control_installed merge_successor(void)
+{
+    LIST rows = rows_of(&other);
+    LIST restamped = {0};
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    struct sr_control_row row;
+    while (sr_control_row_read(&reader, &row)) {
+        row.stamp.generation++;
+        row.stamp.cluster_id++;
+        sr_control_row_pack(&row, &restamped);
+    }
+    return install_rows(&own, &restamped, (struct sr_keys_point){0});
+}
+
 /* ---- What a store has ---- */
 
 static Strongroom__AuthState *users_of(struct fixture *fixture)
@@ -144,6 +159,16 @@ static void erase_completely(struct fixture *fixture, const char *subject)
     applied(fixture, destroy(subject));
 }
 
+/* A new pattern is a pending action. */
+static void add_pattern(struct fixture *fixture, const char *pattern)
+{
+    char settings[128];
+    (void)snprintf(settings, sizeof(settings), POLICY " erasure.subjects[1]=%s", pattern);
+    applied(fixture, policy_apply("ada", settings));
+    applied(fixture, policy_elapse(0));
+    applied(fixture, policy_elapse(100));
+}
+
 /* ---- Stamps ---- */
 
 static void only_a_real_change_is_stamped(void **state)
@@ -182,7 +207,7 @@ static void stamp_many_erasures(struct fixture *fixture)
     for (uint32_t i = 0; i < MANY_ROWS; i++) {
         uint8_t id[SR_SUBJECT_ID_BYTES] = {0};
         sr_put_u32(id, i);
-        sr_control_stamp_erasure(fixture->store, id);
+        sr_control_stamp_erasure(fixture->store, id, "p/*/");
     }
     applied(fixture, put_text("k", ""));
 }
@@ -516,6 +541,44 @@ static void a_hold_on_a_person_who_has_returned_revives_nothing(void **state)
     assert_int_equal(live_records("p/1/a"), 0);
 }
 
+static void such_a_hold_does_not_release_the_own_one(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    applied(&own, place_hold("p/1/"));
+    erase_completely(&other, "p/1/");
+    applied(&other, place_hold("p/1/"));
+    assert_int_equal(merge_successor().held_erasures, 1);
+    assert_int_equal(live_records("p/1/a"), 1);
+}
+
+static void an_erasure_brings_its_pattern_if_another_policy_wins(void **state)
+{
+    (void)state;
+    applied(&own, put_text("s/erased/a", ""));
+    applied(&own, put_text("s/hidden/a", ""));
+    add_pattern(&other, "s/*/");
+    erase_completely(&other, "s/erased/");
+    applied(&other, hide("s/hidden/"));
+    later(&own);
+    add_pattern(&own, "t/*/");
+    assert_int_equal(merge_other().conflicting_erasures, 0);
+    assert_int_equal(live_records("s/erased/a") + live_records("s/hidden/a"), 0);
+}
+
+static void a_conflicting_pattern_is_reported_and_stops_no_other_erasure(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    add_pattern(&own, "s/*/");
+    add_pattern(&other, "s/*/*/");
+    erase_completely(&other, "s/1/erased/");
+    applied(&other, hide("s/1/hidden/"));
+    erase_completely(&other, "p/1/");
+    assert_int_equal(merge_successor().conflicting_erasures, 2);
+    assert_int_equal(live_records("p/1/a"), 0);
+}
+
 /* Otherwise the later requester could confirm the request. */
 static void a_later_request_replaces_a_canceled_one(void **state)
 {
@@ -579,6 +642,9 @@ int main(void)
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),
         TEST(a_hold_on_a_person_who_has_returned_revives_nothing),
+        TEST(such_a_hold_does_not_release_the_own_one),
+        TEST(an_erasure_brings_its_pattern_if_another_policy_wins),
+        TEST(a_conflicting_pattern_is_reported_and_stops_no_other_erasure),
         TEST(a_later_request_replaces_a_canceled_one),
         TEST(subject_keys_that_are_later_than_a_row_override_it),
         TEST(a_row_with_the_value_of_another_name_is_rejected),
