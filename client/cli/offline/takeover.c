@@ -338,12 +338,12 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
         }
         takeover_read_targets(takeover, parent, policy);
         SR_AUTO(sr_policy_close) struct sr_policy excess = {0};
-        bool has_room = round < TAKEOVER_LATER_POLICIES_MAX;
-        struct sr_policy *later = has_room ? &takeover->later_policies[round] : &excess;
+        bool has_space = round < TAKEOVER_LATER_POLICIES_MAX;
+        struct sr_policy *later = has_space ? &takeover->later_policies[round] : &excess;
         if (!takeover_find_later_policy(takeover, &known, later)) {
             return;
         }
-        if (has_room) {
+        if (has_space) {
             add_targets(takeover, config, later, true);
         } else {
             losses_add(&takeover->losses, "restore from the last target that was read",
