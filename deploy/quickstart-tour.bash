@@ -5,6 +5,7 @@
 
 writers=4
 writes_per_phase=100
+writer_pids=()
 step_number=0
 output=
 first_cluster= # the ID before the promotion
@@ -70,6 +71,14 @@ write_load() {
     done
 }
 
+# It names the processes, because a plain `wait` has hung in Bash 5.2 after all of them had exited.
+stop_writers() {
+    [ ${#writer_pids[@]} -gt 0 ] || return 0
+    [ ! -d "$dir/tour" ] || touch "$dir/tour/stop"
+    wait "${writer_pids[@]}" || true
+    writer_pids=()
+}
+
 acknowledged() { wc -l <tour/acknowledged; }
 has_acknowledged() { [ "$(acknowledged)" -ge "$1" ]; }
 
@@ -79,14 +88,14 @@ tour_failover() {
     touch tour/acknowledged tour/failed
     for i in $(seq $writers); do
         write_load "$i" &
+        writer_pids+=("$!")
     done
     eventually "writes" has_acknowledged $writes_per_phase
     eventually "a leader" leader
     old=$(leader)
     check 0 '' "kill -9 $(pid_of "$old")  # n$old, the leader"
     eventually "writes after the failover" has_acknowledged $(($(acknowledged) + writes_per_phase))
-    touch tour/stop
-    wait
+    stop_writers
     strongroom list load/ --keys-only | sort >tour/stored
     lost=$(sort tour/acknowledged | comm -23 - tour/stored | wc -l)
     eventually "a new leader" leader
@@ -163,8 +172,7 @@ tour_restore() {
 # Removes the cluster. After a failure, it first prints the end of the logs, which are removed too.
 end_tour() {
     [ $? -ne 1 ] || tail -n 5 "$dir"/n?/log >&2 2>/dev/null || true
-    [ ! -d "$dir/tour" ] || touch "$dir/tour/stop"
-    wait
+    stop_writers
     cd /
     if exists; then
         load_conf
