@@ -150,13 +150,9 @@ static int charge(struct step *step, bool rewrites, struct sr_err *err)
 /* Empty only if a takeover repeats the erasure of a subject without records. */
 static const char *pattern_of(const struct step *step)
 {
-    const Strongroom__ErasureState *state = &step->builder->state;
-    for (size_t i = 0; i < state->n_patterns; i++) {
-        if (sr_subject_size(state->patterns[i]->text, step->keys.begin) > 0) {
-            return state->patterns[i]->text;
-        }
-    }
-    return "";
+    const Strongroom__SubjectPattern *pattern =
+        sr_erasure_pattern_of(&step->builder->state, step->keys.begin);
+    return pattern != NULL ? pattern->text : "";
 }
 
 /* ---- Hiding ---- */

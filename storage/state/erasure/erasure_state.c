@@ -126,6 +126,17 @@ bool sr_erasure_has_pattern(const Strongroom__ErasureState *state, const char *t
     return false;
 }
 
+const Strongroom__SubjectPattern *sr_erasure_pattern_of(const Strongroom__ErasureState *state,
+                                                        struct sr_bytes key)
+{
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (sr_subject_size(state->patterns[i]->text, key) > 0) {
+            return state->patterns[i];
+        }
+    }
+    return NULL;
+}
+
 void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
                                 const struct sr_system_record *system_record)
 {

@@ -32,6 +32,10 @@ void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
 size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, struct sr_bytes key,
                                  uint32_t key_epoch);
 
+/* Returns the pattern of @state that matches @key, or NULL. Patterns never overlap. */
+const Strongroom__SubjectPattern *sr_erasure_pattern_of(const Strongroom__ErasureState *state,
+                                                        struct sr_bytes key);
+
 /* See struct sr_system_record_type. */
 int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                            struct sr_err *err);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/subject.h"
+#include "storage/state/erasure/erasure_state.h"
 
 /* Whether @key has a legacy value at @revision, or was deleted between its compaction and then. A
  * later legacy value is a copy of one that was live then: a put with ignore_value. */
@@ -70,12 +71,7 @@ int sr_legacy_describe_erasure(const struct sr_change *change,
                                const struct sr_interval *interval, Strongroom__ErasureEntry *entry,
                                struct sr_err *err)
 {
-    const Strongroom__SubjectPattern *pattern = NULL;
-    for (size_t i = 0; i < state->n_patterns; i++) {
-        if (sr_subject_size(state->patterns[i]->text, interval->begin) > 0) {
-            pattern = state->patterns[i];
-        }
-    }
+    const Strongroom__SubjectPattern *pattern = sr_erasure_pattern_of(state, interval->begin);
     if (pattern == NULL || !pattern->is_late) {
         return SR_OK;
     }
