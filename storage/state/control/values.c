@@ -55,6 +55,8 @@ static bool is_complete(const Strongroom__ControlValue *value)
         return value->permission->role != NULL && value->permission->permission != NULL;
     case SR_CONTROL_KIND(RULE):
         return value->rule->role != NULL && value->rule->rule != NULL;
+    case SR_CONTROL_KIND(HIDDEN):
+        return value->hidden->request != NULL;
     default:
         return true;
     }
@@ -103,9 +105,6 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
         sr_buf_append_text(name, value->index->name);
         return true;
     case SR_CONTROL_KIND(HIDDEN):
-        if (value->hidden->request == NULL) {
-            return false;
-        }
         sr_buf_append(name, value->hidden->request->subject.data,
                       value->hidden->request->subject.len);
         return true;
