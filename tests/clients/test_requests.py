@@ -116,9 +116,8 @@ def test_a_task_that_was_canceled_need_not_be_awaited(strongroom, proxy):
 
 
 def test_a_write_is_canceled_just_after_its_own_timeout(strongroom, proxy):
-    def lose_response(_, context):
-        metadata = dict(context.invocation_metadata())
-        if "strongroom-request-id" in metadata and CANCEL not in metadata:
+    def lose_response(request, _, context):
+        if "strongroom-request-id" in request.metadata and CANCEL not in request.metadata:
             context.abort(grpc.StatusCode.UNAVAILABLE, "lost")
 
     async def main():
@@ -173,8 +172,8 @@ def use_leases(strongroom, client, proxy):
 
 
 def test_every_request_names_the_end_user_who_caused_it(strongroom, proxy, root):
-    def lose_first_response(_, context):
-        if (request := proxy.requests[-1]).path not in retried and "purpose" in request.metadata:
+    def lose_first_response(request, _, context):
+        if request.path not in retried and "purpose" in request.metadata:
             retried.add(request.path)
             context.abort(grpc.StatusCode.UNAVAILABLE, "lost")
 
@@ -229,7 +228,7 @@ def test_an_export_continues_after_an_unreadable_record(cluster, strongroom, pro
         root.transaction([], [strongroom.txn.put(key, "corrupt" if key == keys[bad] else "intact") for key in part])
     with root.create_blob(f"{subject}a-blob") as letter:
         letter.write(b"corrupt")
-    proxy.on_response = lambda message, context: b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
+    proxy.on_response = lambda _, message, context: b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
     for words, marked in (([subject], []), (["--subject", subject, "--no-audit"], [f"{subject}a-blob", keys[bad]])):
         out = tmp_path / str(len(words))
         done = cluster.strongroom("export", *words, "--file", out, "--endpoints", proxy.tls_endpoint, *STATED,

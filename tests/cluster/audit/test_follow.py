@@ -81,5 +81,5 @@ def test_a_follower_waits_for_a_busy_node_but_not_for_pruned_entries(one_node):
     one_node.start()
     codes = [grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.ABORTED]
     with Interceptor(one_node.nodes[0]) as proxy:
-        proxy.on_response = lambda _, context: proxy.requests[-1].path.endswith("/Read") and context.abort(codes.pop(0), "no")
+        proxy.on_response = lambda request, _, context: request.path.endswith("/Read") and context.abort(codes.pop(0), "no")
         assert "continue with --after" in Command(one_node).fails(1, "audit", "search", "--follow", "--endpoints", proxy.tls_endpoint)

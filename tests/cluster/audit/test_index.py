@@ -94,9 +94,8 @@ def test_the_entry_of_a_read_states_no_limit_that_a_later_call_can_drop(indexed)
 
 
 def test_a_report_that_a_move_overtakes_starts_again(indexed):
-    def overtake(_, context):
-        reads = [request.path.endswith("/Read") for request in proxy.requests]
-        if reads[-1] and sum(reads) == 3:
+    def overtake(request, _, context):
+        if request.path.endswith("/Read") and sum(earlier.path == request.path for earlier in proxy.requests) == 3:
             context.abort(grpc.StatusCode.ABORTED, "the audit log is pruned")
     words = ("--prefix", "person/1/", "--full-scan")
     with Interceptor(indexed.nodes[0]) as proxy:
@@ -117,7 +116,7 @@ def test_a_future_entry_does_not_disable_the_index(one_node):
     flush(one_node)
     sizes = []
     with Interceptor(node) as proxy:
-        proxy.on_response = lambda message, _: sizes.append(len(message))
+        proxy.on_response = lambda request, message, context: sizes.append(len(message))
         done = one_node.strongroom("audit", "search", "--key", "person/1/a", "--since", now(), "--endpoints", proxy.tls_endpoint)
     assert "searching again" in done.stderr and 0 < sum(sizes) < 5 << 20
 

@@ -109,12 +109,13 @@ def test_the_job_of_a_stopped_command_is_gone_before_the_next_holder(sr):
 
 
 def test_a_loss_just_before_the_job_exits_is_reported(sr):
-    with sr.start("lock", "g", "--ttl", "600", "--", "sh", "-c", "echo $$ $STRONGROOM_LOCK_KEY; read line") as holder:
-        pid, key = next_line(holder).split()
+    with sr.start("lock", "g", "--ttl", "600", "--", "sh", "-c", "echo $PPID $STRONGROOM_LOCK_KEY; read line") as holder:
+        supervisor, key = next_line(holder).split()
         holder.send_signal(signal.SIGSTOP)
         sr("del", key)
         holder.stdin.write(b"done\n")
-        wait_for(lambda: not is_running(pid), "the job to exit")
+        # The command learns of the job's exit only from the supervisor, which records it and then exits too.
+        wait_for(lambda: not is_running(supervisor), "the supervisor to exit")
         holder.send_signal(signal.SIGCONT)
         assert holder.wait(WAIT_TIMEOUT_S) == 6 and b"exited with 0" in holder.stderr.read()
 

@@ -20,7 +20,8 @@ class Interceptor(grpc.GenericRpcHandler, contextlib.AbstractContextManager):
     def __init__(self, node):
         self.requests = []
         self.on_request = lambda request: None  # may block
-        self.on_response = lambda message, context: None  # may call context.abort
+        # Calls overlap, for example with discovery, so the last of `requests` need not be the one that is answered.
+        self.on_response = lambda request, message, context: None  # may call context.abort
         self.channel = node.channel(client="app")
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(32), [self],
                                   options=[("grpc.http2.max_ping_strikes", 0)])
@@ -51,7 +52,7 @@ class Interceptor(grpc.GenericRpcHandler, contextlib.AbstractContextManager):
             context.add_callback(responses.cancel)
             try:
                 for response in responses:
-                    self.on_response(response, context)
+                    self.on_response(request, response, context)
                     is_hashed = request.path == "/strongroom.v1.Audit/Read"
                     yield response if is_hashed else response.replace(*self.addresses)
             except grpc.RpcError as error:
