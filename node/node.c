@@ -306,6 +306,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
     sr_check(sem_init(&node->wake, 0, 0) == 0);
     sr_check(pthread_mutex_init(&node->reload_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->failover_mutex, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->backup_read.mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->lineage_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
     pthread_mutex_lock(&node->reload_mutex);
@@ -427,6 +428,8 @@ void sr_node_stop(struct sr_node *node)
     sr_lineage_file_free(node->lineage_file);
     pthread_mutex_destroy(&node->lineage_mutex);
     pthread_mutex_destroy(&node->failover_mutex);
+    pthread_mutex_destroy(&node->backup_read.mutex);
+    sr_buf_close(&node->backup_read.response);
     pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);
     sr_free(node);

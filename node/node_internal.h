@@ -74,6 +74,12 @@ struct sr_node {
     pthread_mutex_t failover_mutex; /* serializes changes of that file */
     pthread_mutex_t lineage_mutex;  /* never held during I/O */
     Strongroom__V1__LineageFile *lineage_file; /* its content; changed under both mutexes */
+    /* The last result of Failover.ReadBackups. A call can time out before it is ready. */
+    struct {
+        pthread_mutex_t mutex; /* held while the targets are read */
+        uint64_t run_id;
+        struct sr_buf response; /* packed */
+    } backup_read;
     struct sr_log_rate denied_steps;
     struct sr_log_rate ignored_successors;
     _Atomic(uint64_t) unverified_successor_ns; /* when one was last reported; monotonic; 0: never */
@@ -116,6 +122,7 @@ int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);
 Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg);
 int sr_node_failover(void *arg, const struct sr_failover_call *call,
                      const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
+int sr_node_read_backups(void *arg, uint64_t run_id, struct sr_buf *out, struct sr_err *err);
 bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
 struct sr_successor_checks sr_node_successor_checks(struct sr_node *node);
 /* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */

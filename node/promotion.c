@@ -15,6 +15,7 @@
 #include "node/node_internal.h"
 #include "proto/generation.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 #include "storage/state/cluster/cluster.h"
 
 #define DETACH_TIMEOUT_MS 10000
@@ -76,7 +77,7 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
 int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err)
 {
     struct sr_failover_storage storage = {node->store, node->log, &node->log_state};
-    int status = sr_failover_start(&node->dir, &storage, err);
+    int status = sr_failover_start(&node->dir, &storage, node->config, err);
     node->lineage_file = sr_lineage_file_copy(node->dir.lineage);
     node->is_detached = node->dir.lineage->detached;
     return status;
@@ -187,6 +188,57 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
         sem_post(&node->wake);
     }
     return SR_OK;
+}
+
+/* ---- The backups ---- */
+
+static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
+{
+    Strongroom__V1__FailoverReadResponse response = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
+    Strongroom__V1__FailoverLoss losses[SR_PROMOTION_LOSSES_MAX];
+    Strongroom__V1__FailoverLoss *list[SR_PROMOTION_LOSSES_MAX];
+    for (size_t i = 0; i < later->loss_count; i++) {
+        strongroom__v1__failover_loss__init(&losses[i]);
+        losses[i].text = later->losses[i].text;
+        losses[i].detail = later->losses[i].detail;
+        list[i] = &losses[i];
+    }
+    response.rows = later->changes.count;
+    response.losses = list;
+    response.n_losses = later->loss_count;
+    sr_buf_clear(out);
+    sr_message_append(out, &response.base);
+}
+
+/* The caller holds the mutex of node->backup_read. */
+static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *err)
+{
+    struct sr_later_rows_options options = {.store = node->store,
+                                            .dir = &node->dir,
+                                            .config = atomic_load(&node->shared_config),
+                                            .committed_index = sr_store_applied_index(node->store),
+                                            .stopping = &node->stopping};
+    SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
+    SR_TRY(sr_later_rows_read(&options, &later, err));
+    if (node->stopping) { /* the losses would be false */
+        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
+    }
+    pack_later_rows(later, &node->backup_read.response);
+    node->backup_read.run_id = run_id;
+    return SR_OK;
+}
+
+int sr_node_read_backups(void *arg, uint64_t run_id, struct sr_buf *out, struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    pthread_mutex_lock(&node->backup_read.mutex);
+    bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
+    int status = is_known ? SR_OK : read_backups(node, run_id, err);
+    if (status == SR_OK) {
+        sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
+    }
+    pthread_mutex_unlock(&node->backup_read.mutex);
+    return status;
 }
 
 /* ---- A successor ---- */

@@ -183,6 +183,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .sealing = sr_seal_flag(),
         .lineage_file = sr_node_lineage_file,
         .failover = sr_node_failover,
+        .read_backups = sr_node_read_backups,
         .certificates = node->certificates,
         .prefetches = true,
         .watch_metrics = &node->watch_metrics,

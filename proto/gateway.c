@@ -213,6 +213,7 @@ static const struct sr_gateway_method methods[] = {
     OWN("encryption/rotate", "Encryption/Rotate", key_rotate, key_list),
     OWN("encryption/rewrap", "Encryption/Rewrap", key_rewrap, key_list),
     OWN("failover/status", "Failover/Status", failover_status, failover_status),
+    OWN("failover/read-backups", "Failover/ReadBackups", failover_read, failover_read),
     OWN("failover/detach", "Failover/Detach", failover, failover_status),
     OWN("failover/decide", "Failover/Decide", failover, failover_status),
     OWN("failover/attach", "Failover/Attach", failover, failover_status),

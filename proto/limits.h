@@ -287,6 +287,15 @@
 /* Promotions in a lineage. A member of an older predecessor is rejected as one of another cluster.
  */
 #define SR_PROMOTIONS_MAX 8
+/* How often a takeover follows a later policy to further backup targets. */
+#define SR_LATER_POLICIES_MAX 4
+/* What a promotion takes from the backups must fit in its first log entry. That is about 10,000
+ * control rows. */
+#define SR_PROMOTION_ROWS_BYTES_MAX ((size_t)3 * 1024 * 1024)
+/* One for each target of each policy, one for further policies, and one for too many rows. */
+#define SR_PROMOTION_LOSSES_MAX ((1 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 2)
+/* The cost of hiding, showing, and erasing subjects in that entry. It bounds the memtable. */
+#define SR_PROMOTION_COST_MAX ((size_t)8 * SR_COMMAND_COST_MAX)
 /* The packed signature of each, with the operator's certificate chain. */
 #define SR_PROMOTION_SIGNATURE_BYTES_MAX 6144
 /* The takeover keys that can sign one restore or recovery. */

@@ -8,7 +8,8 @@ add_executable(strongroom
     backup/backup.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c backup/source.c
     backup/verify.c
     cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
-    cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c cluster/survey.c cluster/switchover.c
+    cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
+    cluster/promote_losses.c cluster/survey.c cluster/switchover.c
     cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
@@ -22,12 +23,12 @@ add_executable(strongroom
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
     offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
-    offline/recover.c offline/restore.c offline/rotate_key.c offline/consent.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
+    offline/recover.c offline/restore.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/unseal.c
     policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
-    util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
+    util/consent.c util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster sr_failover

@@ -6,11 +6,13 @@
 #include "node/failover/source.h"
 
 #include "base/alloc.h"
+#include "base/secret.h"
 #include "node/consensus/core/log_start.h"
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/lineage.h"
 #include "proto/message.h"
+#include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/promotion.h"
 #include "storage/state/entry.h"
@@ -26,29 +28,51 @@ static int append(const struct sr_failover_storage *storage, uint64_t term, enum
 
 /* ---- The promotion entry ---- */
 
-static void pack_batch(Strongroom__Lineage *lineage, ProtobufCBinaryData client,
-                       struct sr_buf *batch)
+/* Adds @command to @batch, in the name of the operator who has made @promotion. */
+static void add_command(Strongroom__Command command, const Strongroom__Promotion *promotion,
+                        ProtobufCBinaryData client, struct sr_buf *batch)
 {
-    const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
-    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
-    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTION, promotion, lineage);
-    change.forced = promotion->forced || promotion->approved_by[0] != 0;
-    Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     command.wall_ms = promotion->time_ms;
     command.actor = promotion->signature != NULL ? promotion->signature->name : NULL;
     command.client = client;
     sr_message_append(&packed, &command.base);
-    sr_batch_begin(batch, promotion->term, promotion->time_ms);
     sr_batch_add(batch, packed.data, packed.size);
 }
 
+/* Losses are added even without rows, so that the audit log shows them. */
+static void add_install(struct sr_later_rows *later, const Strongroom__Promotion *promotion,
+                        ProtobufCBinaryData client, struct sr_buf *batch)
+{
+    Strongroom__ControlInstall install = STRONGROOM__CONTROL_INSTALL__INIT;
+    char *losses[SR_PROMOTION_LOSSES_MAX];
+    uint8_t random[SR_KEY_BYTES];
+    SR_AUTO_WIPE(random);
+    sr_random_bytes(random, sizeof(random));
+    install.random = (ProtobufCBinaryData){sizeof(random), random};
+    install.rows = sr_binary_from(sr_buf_bytes(&later->changes.rows));
+    install.replaced = sr_binary_from(sr_buf_bytes(&later->changes.replaced));
+    install.erased_subjects = sr_binary_from(sr_buf_bytes(&later->changes.erased_subjects));
+    install.losses = losses;
+    for (size_t i = 0; i < later->loss_count; i++) {
+        losses[install.n_losses++] = later->losses[i].text;
+    }
+    add_command(SR_COMMAND(CONTROL_INSTALL, control_install, &install), promotion, client, batch);
+}
+
 int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Lineage *lineage,
-                    ProtobufCBinaryData client, struct sr_err *err)
+                    ProtobufCBinaryData client, struct sr_later_rows *later, struct sr_err *err)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
-    SR_AUTO(sr_buf_close) struct sr_buf batch = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf batch = {0};
     SR_TRY(sr_log_raise_term(storage->log, storage->log_state, promotion->term, err));
-    pack_batch(lineage, client, &batch);
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTION, promotion, lineage);
+    change.forced = promotion->forced || promotion->approved_by[0] != 0;
+    sr_batch_begin(&batch, promotion->term, promotion->time_ms);
+    add_command(SR_COMMAND(CLUSTER, cluster, &change), promotion, client, &batch);
+    if (later != NULL && later->changes.count + later->loss_count > 0) {
+        add_install(later, promotion, client, &batch);
+    }
     return append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);
 }
 

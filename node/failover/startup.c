@@ -13,6 +13,7 @@
 #include "proto/generation.h"
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/entry.h"
 
 static int enter_cluster(struct sr_datadir *dir, Strongroom__Lineage *lineage, const char *message,
                          struct sr_err *err)
@@ -49,13 +50,42 @@ static bool is_source(const struct sr_datadir *dir, const struct sr_failover_sto
            storage->log_state->last_index >= promotion->last_index;
 }
 
+static int read_backups(const struct sr_later_rows_options *options, struct sr_later_rows **ret,
+                        struct sr_err *err)
+{
+    SR_TRY(sr_later_rows_read(options, ret, err));
+    SR_TRY(sr_later_rows_find_erased(*ret, options->store, err));
+    for (size_t i = 0; i < (*ret)->loss_count; i++) {
+        sr_log(SR_LOG_WARN, "failover", "the promotion may lack changes of access",
+               "loss=\"%s\" detail=\"%s\"", (*ret)->losses[i].text, (*ret)->losses[i].detail);
+    }
+    return SR_OK;
+}
+
+/* The decision has made the whole log final. It is applied first, so that the backups are compared
+ * with the state that the new entry will find. */
+static int begin_log(const struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                     const struct sr_config *config, struct sr_err *err)
+{
+    const Strongroom__V1__LineageFile *file = dir->lineage;
+    const Strongroom__Promotion *promotion = sr_lineage_last(file->successor);
+    struct sr_later_rows_options options = {.store = storage->store,
+                                            .dir = dir,
+                                            .config = config,
+                                            .committed_index = promotion->committed_index};
+    SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
+    SR_TRY(sr_entries_replay(storage->store, storage->log, promotion->last_index, true, err));
+    SR_TRY(config != NULL ? read_backups(&options, &later, err) : SR_OK);
+    return sr_source_begin(storage, file->successor, file->client, later, err);
+}
+
 static int become_source(struct sr_datadir *dir, const struct sr_failover_storage *storage,
-                         struct sr_err *err)
+                         const struct sr_config *config, struct sr_err *err)
 {
     const Strongroom__V1__LineageFile *file = dir->lineage;
     SR_AUTO_PTR(sr_lineage_free) Strongroom__Lineage *lineage = NULL;
     if (storage->log_state->last_index == sr_lineage_last(file->successor)->last_index) {
-        SR_TRY(sr_source_begin(storage, file->successor, file->client, err));
+        SR_TRY(begin_log(dir, storage, config, err));
     }
     SR_TRY(sr_source_finish(storage, dir->member_id, dir->current_cluster_id, &lineage, err));
     if (lineage != NULL) {
@@ -104,11 +134,11 @@ int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_sto
 }
 
 int sr_failover_start(struct sr_datadir *dir, const struct sr_failover_storage *storage,
-                      struct sr_err *err)
+                      const struct sr_config *config, struct sr_err *err)
 {
     SR_TRY(restore_file(dir, storage->store, err));
     if (is_source(dir, storage)) {
-        SR_TRY(become_source(dir, storage, err));
+        SR_TRY(become_source(dir, storage, config, err));
     }
     SR_TRY(check_follower(dir, storage, err));
     if (sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) != NULL) {

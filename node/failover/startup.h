@@ -12,11 +12,11 @@
 #include "node/failover/source.h"
 
 /* Runs between opening the storage and starting consensus, and updates the lineage and the current
- * cluster ID of @dir. Blocks, and can
- * be repeated after a crash. SR_SUPERSEDED: the node must not run. Otherwise as the log and the
- * store. */
+ * cluster ID of @dir. A source reads the backup targets with the credentials in @config
+ * (later_rows.h); with NULL, it reads none. Blocks, and can be repeated after a crash.
+ * SR_SUPERSEDED: the node must not run. Otherwise as the log and the store. */
 int sr_failover_start(struct sr_datadir *dir, const struct sr_failover_storage *storage,
-                      struct sr_err *err);
+                      const struct sr_config *config, struct sr_err *err);
 /* Returns SR_SUPERSEDED if sr_failover_start would. Only reads. */
 int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_storage *storage,
                       struct sr_err *err);

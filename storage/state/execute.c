@@ -18,6 +18,7 @@
 #include "storage/state/blob/source.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/cluster/promotion.h"
+#include "storage/state/control/install_command.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/erasure/subject_result.h"
 #include "storage/state/index/update.h"
@@ -204,6 +205,9 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
     case STRONGROOM__COMMAND__OPERATION_POLICY:
         SR_TRY(sr_policy_apply(&change, command, reply, &outcome->error, err));
         break;
+    case STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL:
+        SR_TRY(sr_control_install_apply(&change, command, &outcome->error, err));
+        break;
     default:
         return sr_err_set(err, SR_FORMAT, "this version does not support the operation");
     }
@@ -318,7 +322,8 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     store->writer->response_subjects = has_id ? &subjects : NULL;
     int status = execute(store, command, outcome, &reply, err);
     store->writer->response_subjects = NULL;
-    sr_check(store->apply.revision - before <= 1 || is_promotion(command));
+    sr_check(store->apply.revision - before <= 1 || is_promotion(command) ||
+             command->operation_case == STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL);
     if (status == SR_OK && outcome->error == SR_API_NONE) {
         (void)sr_reply_fits(&reply);
         outcome->body = reply.buf;

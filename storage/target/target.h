@@ -258,4 +258,13 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
 /* Compares the URLs of two targets, ignoring trailing slashes. */
 bool sr_target_same_url(const char *url, const char *other);
 
+/* Whether two configurations name the same objects. */
+static inline bool sr_target_same_location(const struct sr_target_config *a,
+                                           const struct sr_target_config *b)
+{
+    return sr_target_same_url(a->url, b->url) &&
+           sr_target_same_url(a->endpoint != NULL ? a->endpoint : "",
+                              b->endpoint != NULL ? b->endpoint : "");
+}
+
 #endif

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/cluster/promote_dry_run.h"
+#include "client/cli/cluster/promote_losses.h"
 #include "client/cli/cluster/survey.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/progress.h"
@@ -23,6 +24,8 @@
 #define REPORT_MS    3000
 #define PAUSE_MS     50
 #define WAIT_SECONDS 60
+/* Instead of an exit code: the command has not finished. */
+#define CONTINUE (-1)
 
 struct promote {
     struct command_context *ctx;
@@ -31,7 +34,10 @@ struct promote {
     struct sr_tls_bundle *certificate;
     struct sr_tls_bundle *second_certificate; /* NULL: none */
     char actor[SR_ACTOR_BYTES_MAX + 1];
-    struct sr_arena arena; /* of the current step */
+    struct sr_arena arena;    /* of the current step */
+    struct losses losses;     /* that the operator has accepted */
+    uint64_t consent_cluster; /* for a promotion of this cluster; 0: there is no consent yet */
+    uint64_t limit_ms;        /* when the run times out, since the start */
     size_t attached;
     const char *reason; /* of the last step */
     uint64_t report_ms; /* when to report that, since the start */
@@ -105,8 +111,50 @@ static int call_members(struct promote *promote, const struct sr_failover_step *
     return EXIT_DONE;
 }
 
+/* Returns the source whose losses need consent before @step, or NULL. One that does not respond
+ * starts no cluster. A rehearsal stops no other cluster, so it only reports its losses. */
+static struct survey_peer *source_to_ask(struct promote *promote,
+                                         const struct sr_failover_step *step)
+{
+    if (step->action != SR_FAILOVER_CALL || step->request.decision == NULL ||
+        promote->run.is_rehearsal || promote->consent_cluster == step->request.cluster_id) {
+        return NULL;
+    }
+    struct survey_peer *source = survey_peer(&promote->survey, step->request.decision->voters[0]);
+    return source != NULL && source->status != NULL ? source : NULL;
+}
+
+/* Returns an exit code. Makes @step a wait, unless it may run at once. */
+static int get_consent(struct promote *promote, struct survey_peer *source,
+                       struct sr_failover_step *step)
+{
+    struct command_context *ctx = promote->ctx;
+    const Strongroom__V1__FailoverReadResponse *response =
+        promote_read_backups(source, promote->run.random);
+    if (response == NULL) {
+        ctx->err = source->err;
+        *step = (struct sr_failover_step){.action = SR_FAILOVER_WAIT,
+                                          .reason = "the source is reading the backup targets"};
+        return EXIT_DONE;
+    }
+    uint64_t asked_ms = sr_clock_monotonic_ms();
+    if (promote_get_consent(&promote->losses, response, option_text(ctx, "--accept", NULL),
+                            &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md", "%s",
+                              ctx->err.text);
+    }
+    promote->consent_cluster = step->request.cluster_id;
+    promote->limit_ms += sr_clock_monotonic_ms() - asked_ms;
+    if (response->n_losses > 0) { /* the statuses may have become too old at the terminal */
+        *step = (struct sr_failover_step){.action = SR_FAILOVER_WAIT, .reason = step->reason};
+    }
+    return EXIT_DONE;
+}
+
 static void report(const struct promote *promote, const sr_failover_status *leader)
 {
+    const Strongroom__PromotionMerge *merge = leader->membership->merge;
+    uint64_t merged = merge != NULL ? merge->rows : 0;
     const Strongroom__Promotion *promotion = sr_lineage_last(leader->membership->lineage);
     const Strongroom__MemberInfo *source =
         sr_cluster_member(leader->membership, promotion->voters[0]);
@@ -119,24 +167,37 @@ static void report(const struct promote *promote, const sr_failover_status *lead
         &promote->survey,
         ". When it returns, it joins the new cluster, or stops if it has later writes");
     output_result(
-        json_pack("{ss so so ss ss sI ss sI sI}", "region", promotion->region, "cluster",
+        json_pack("{ss so so ss ss sI ss sI sI sI}", "region", promotion->region, "cluster",
                   sr_json_id(promotion->cluster_id), "from_cluster",
                   sr_json_id(promotion->from_cluster_id), "source", name, "promoted", promoted,
                   "last_revision", (json_int_t)promotion->revision, "last_revision_time", last,
                   "revision", (json_int_t)leader->header->revision, "voters",
-                  (json_int_t)leader->voters_ready),
+                  (json_int_t)leader->voters_ready, "merged", (json_int_t)merged),
         "region %s serves as cluster %016" PRIx64 ", promoted from %s at %s\n"
         "voters         %" PRIu32 "\n"
         "last revision  %" PRId64 ", written at %s; later writes of cluster %016" PRIx64
         " are lost\n"
         "revision now   %" PRId64 "\n"
+        "merged         %" PRIu64 " later changes of access from the backups\n"
         "Next: %s.\n",
         promotion->region, promotion->cluster_id, name, promoted, leader->voters_ready,
-        promotion->revision, last, promotion->from_cluster_id, leader->header->revision,
+        promotion->revision, last, promotion->from_cluster_id, leader->header->revision, merged,
         leader->membership->rehearsal != NULL ? "this is a rehearsal, so run `strongroom cluster "
                                                 "rehearsal-report` for its RTO and RPO"
                                               : "move the clients, and when the old region "
                                                 "returns, run `strongroom node export-lost` there");
+}
+
+/* Returns an exit code. A later run only warns, because it does not know what was accepted. */
+static int finish(const struct promote *promote, const sr_failover_status *leader)
+{
+    report(promote, leader);
+    if (!promote_warn_of_further_losses(leader->membership->merge, &promote->losses) ||
+        promote->consent_cluster == 0) {
+        return EXIT_DONE;
+    }
+    return output_failure(promote->ctx->command, EXIT_FAILED, "see docs/operations/failover.md",
+                          "the new cluster serves, but lacks changes of access: see the warnings");
 }
 
 static void report_wait(struct promote *promote, const char *reason)
@@ -157,41 +218,67 @@ static void report_cancel(const struct promote *promote)
                   "canceled: %zu detached standbys follow the leader again\n", promote->attached);
 }
 
+/* Returns an exit code. */
+static int next_step(struct promote *promote, struct sr_failover_step *ret)
+{
+    struct sr_failover_progress before = promote->run.progress;
+    sr_arena_reset(&promote->arena);
+    *ret = sr_failover_plan(&promote->run, &promote->survey.result, &promote->arena);
+    struct survey_peer *source = source_to_ask(promote, ret);
+    int code = source != NULL ? get_consent(promote, source, ret) : EXIT_DONE;
+    if (source != NULL && ret->action == SR_FAILOVER_WAIT) {
+        /* The plan has taken its call for made, and would give up on a member too early. */
+        promote->run.progress.deadline_ms = before.deadline_ms;
+        promote->run.progress.promoted_id = before.promoted_id;
+        promote->run.progress.has_restarted = before.has_restarted;
+    }
+    return code;
+}
+
+/* Returns an exit code, or CONTINUE. */
+static int run_step(struct promote *promote, const struct sr_failover_step *step)
+{
+    struct command_context *ctx = promote->ctx;
+    if (step->action == SR_FAILOVER_DONE && promote->run.cancels) {
+        report_cancel(promote);
+        return EXIT_DONE;
+    }
+    if (step->action == SR_FAILOVER_DONE) {
+        return finish(promote, step->members.of[0]);
+    }
+    if (step->action == SR_FAILOVER_REJECT) {
+        survey_warn_of_missing(&promote->survey, "");
+        return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md",
+                              "%s%s%s", step->reason, step->referent != NULL ? ". It is " : "",
+                              step->referent != NULL ? step->referent : "");
+    }
+    if (promote->survey.result.now_ms >= promote->limit_ms) {
+        survey_warn_of_missing(&promote->survey, "");
+        return output_failure(
+            ctx->command, EXIT_FAILED, "see the logs of the standbys, and run the command again",
+            "timed out: %s%s%s", step->reason, ctx->err.text[0] != 0 ? "; " : "", ctx->err.text);
+    }
+    report_wait(promote, step->reason);
+    progress_show("%s", step->reason != NULL ? step->reason : "calling the members");
+    int code = call_members(promote, step);
+    /* The pause varies, so that two operators do not keep starting the same round. */
+    (void)sr_clock_sleep((unsigned)(PAUSE_MS + sr_clock_monotonic_ns() % PAUSE_MS), NULL);
+    return code == EXIT_DONE ? CONTINUE : code;
+}
+
 static int run_steps(struct promote *promote)
 {
     struct command_context *ctx = promote->ctx;
-    uint64_t limit_ms = (uint64_t)(ctx->wait_seconds > 0 ? ctx->wait_seconds : WAIT_SECONDS) * 1000;
-    int code = EXIT_DONE;
-    while (code == EXIT_DONE) {
+    promote->limit_ms = (uint64_t)(ctx->wait_seconds > 0 ? ctx->wait_seconds : WAIT_SECONDS) * 1000;
+    int code = CONTINUE;
+    while (code == CONTINUE) {
+        struct sr_failover_step step;
         survey_run(&promote->survey);
         if (option_is_set(ctx, "--dry-run")) {
-            return promote_dry_run(&promote->survey, &promote->run);
+            return promote_dry_run(&promote->survey, &promote->run, promote->limit_ms);
         }
-        sr_arena_reset(&promote->arena);
-        struct sr_failover_step step =
-            sr_failover_plan(&promote->run, &promote->survey.result, &promote->arena);
-        if (step.action == SR_FAILOVER_DONE) {
-            promote->run.cancels ? report_cancel(promote) : report(promote, step.members.of[0]);
-            break;
-        }
-        if (step.action == SR_FAILOVER_REJECT) {
-            survey_warn_of_missing(&promote->survey, "");
-            return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md",
-                                  "%s%s%s", step.reason, step.referent != NULL ? ". It is " : "",
-                                  step.referent != NULL ? step.referent : "");
-        }
-        if (promote->survey.result.now_ms >= limit_ms) {
-            survey_warn_of_missing(&promote->survey, "");
-            return output_failure(ctx->command, EXIT_FAILED,
-                                  "see the logs of the standbys, and run the command again",
-                                  "timed out: %s%s%s", step.reason,
-                                  ctx->err.text[0] != 0 ? "; " : "", ctx->err.text);
-        }
-        report_wait(promote, step.reason);
-        progress_show("%s", step.reason != NULL ? step.reason : "calling the members");
-        code = call_members(promote, &step);
-        /* The pause varies, so that two operators do not keep starting the same round. */
-        (void)sr_clock_sleep((unsigned)(PAUSE_MS + sr_clock_monotonic_ns() % PAUSE_MS), NULL);
+        code = next_step(promote, &step);
+        code = code == EXIT_DONE ? run_step(promote, &step) : code;
     }
     return code;
 }
@@ -222,6 +309,7 @@ static int promote_region(struct command_context *ctx, const sr_failover_status 
                                     "%s", ctx->err.text)
                    : run_steps(&promote);
     survey_close(&promote.survey);
+    losses_close(&promote.losses);
     sr_arena_close(&promote.arena);
     sr_tls_bundle_free(promote.certificate);
     sr_tls_bundle_free(promote.second_certificate);
@@ -277,7 +365,8 @@ const struct command promote_commands[] = {
         "fail over: make the standbys of a region a new cluster",
         "Turns the standbys of a region into a new cluster, in place, after the primary region is "
         "lost. It continues from the most advanced standby, and prints the last revision that it "
-        "has. Members of the old cluster stop for good when they learn of the new one. If the "
+        "has. It also takes any later users, holds, and erasures from the backups. Members of the "
+        "old cluster stop for good when they learn of the new one. If the "
         "command is interrupted, run it again.\n"
         "Needs no quorum. The client certificate must be in cluster.failover_operators.",
         OPTIONS(
@@ -285,6 +374,7 @@ const struct command promote_commands[] = {
             OPTION("--rehearsal", "on copies of the standbys: create a cluster that fences no "
                                   "other, never writes to a target, and measures its RTO and RPO"),
             OPTION("--dry-run", "print the source and what would be lost, and change nothing"),
+            ACCEPT_OPTION,
             OPTION("--force", "promote although the primary region still has a quorum; its "
                               "latest writes are lost; needs --second-cert"),
             OPTION("--i-know-they-are-gone", "continue without a majority of the standbys, because "

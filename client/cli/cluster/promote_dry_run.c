@@ -6,10 +6,13 @@
 
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/rfc3339.h"
+#include "client/cli/cluster/promote_losses.h"
 
 /* Longer than any wait of the plan for a leader. */
 #define SETTLED_MS 3600000
+#define PAUSE_MS   50
 
 struct loss {
     const sr_failover_status *source;
@@ -17,6 +20,7 @@ struct loss {
     int64_t member_revision; /* the highest that a member has applied */
     int64_t backup_revision; /* 0: unknown */
     int64_t revisions;       /* how far the higher of those two is ahead of the source */
+    const Strongroom__V1__FailoverReadResponse *backups;
 };
 
 static int64_t larger(int64_t a, int64_t b)
@@ -81,6 +85,14 @@ static void print_text(const struct loss *loss, const char *name, const char *ti
     printf("lost           %" PRId64
            " known revisions, and any that only unreachable members have\n",
            loss->revisions);
+    printf("merged         %" PRIu64 " later changes of access from the backups\n",
+           loss->backups->rows);
+    struct losses printed = {0};
+    for (size_t i = 0; i < loss->backups->n_losses; i++) {
+        losses_add(&printed, loss->backups->losses[i]->detail, "%s",
+                   loss->backups->losses[i]->text);
+    }
+    losses_close(&printed);
     if (loss->backup_revision > revision) {
         printf("The backups are ahead: a restore takes longer, but may lose less.\n");
     }
@@ -88,7 +100,32 @@ static void print_text(const struct loss *loss, const char *name, const char *ti
            obstacle != NULL ? "not proceed: " : "proceed", obstacle != NULL ? obstacle : "");
 }
 
-int promote_dry_run(struct survey *survey, struct sr_failover_run *run)
+/* Returns NULL with source->err set. */
+static const Strongroom__V1__FailoverReadResponse *
+read_backups(struct survey_peer *source, uint64_t run_id, uint64_t timeout_ms)
+{
+    uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
+    const Strongroom__V1__FailoverReadResponse *response = promote_read_backups(source, run_id);
+    while (response == NULL && sr_clock_monotonic_ms() < deadline_ms) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        response = promote_read_backups(source, run_id);
+    }
+    return response;
+}
+
+static json_t *losses_json(const Strongroom__V1__FailoverReadResponse *backups)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < backups->n_losses; i++) {
+        json_t *loss = json_object();
+        sr_json_set_text(loss, "text", backups->losses[i]->text);
+        sr_json_set_text(loss, "detail", backups->losses[i]->detail);
+        json_array_append_new(list, loss);
+    }
+    return list;
+}
+
+int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t timeout_ms)
 {
     const sr_failover_status *source = sr_failover_source(run->region, &survey->result);
     char text[SR_ERR_TEXT_MAX];
@@ -100,19 +137,29 @@ int promote_dry_run(struct survey *survey, struct sr_failover_run *run)
                               obstacle != NULL ? obstacle : "the decided source does not respond");
     }
     struct loss loss = loss_of(&survey->result, source);
-    const char *name = survey_peer(survey, source->header->member_id)->name;
+    struct survey_peer *peer = survey_peer(survey, source->header->member_id);
+    const char *name = peer->name;
+    loss.backups = read_backups(peer, run->random, timeout_ms);
+    if (loss.backups == NULL) {
+        return output_failure(survey->remote->command, EXIT_FAILED, "see the log of that standby",
+                              "%s has not read the backup targets: %s", name, peer->err.text);
+    }
+    if (obstacle == NULL && loss.backups->n_losses > 0 && !run->is_rehearsal) {
+        obstacle = "its losses need your consent";
+    }
     char time[SR_RFC3339_CHARS];
     (void)sr_rfc3339_text(source->revision_time_ms, time);
     if (!output_is_json()) {
         print_text(&loss, name, time, obstacle);
         return EXIT_DONE;
     }
-    output_object(
-        json_pack("{ss ss sI ss sI sI so sI ss?}", "region", run->region, "source", name,
-                  "last_revision", (json_int_t)source->revision, "last_revision_time", time,
-                  "unapplied_entries", (json_int_t)loss.unapplied, "member_revision",
-                  (json_int_t)loss.member_revision, "backup_revision",
-                  loss.backup_revision > 0 ? json_integer(loss.backup_revision) : json_null(),
-                  "lost_revisions", (json_int_t)loss.revisions, "obstacle", obstacle));
+    output_object(json_pack(
+        "{ss ss sI ss sI sI so sI sI so ss?}", "region", run->region, "source", name,
+        "last_revision", (json_int_t)source->revision, "last_revision_time", time,
+        "unapplied_entries", (json_int_t)loss.unapplied, "member_revision",
+        (json_int_t)loss.member_revision, "backup_revision",
+        loss.backup_revision > 0 ? json_integer(loss.backup_revision) : json_null(),
+        "lost_revisions", (json_int_t)loss.revisions, "merged", (json_int_t)loss.backups->rows,
+        "losses", losses_json(loss.backups), "obstacle", obstacle));
     return EXIT_DONE;
 }

@@ -8,7 +8,8 @@
 #include "client/cli/cluster/survey.h"
 
 /* Prints the source that @run would choose after the last run of @survey, what it lacks, and what
- * would stop the promotion. Changes no member. Returns an exit code. */
-int promote_dry_run(struct survey *survey, struct sr_failover_run *run);
+ * would stop the promotion. Waits up to @timeout_ms for the source to read the backup targets.
+ * Changes no member. Returns an exit code. */
+int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t timeout_ms);
 
 #endif

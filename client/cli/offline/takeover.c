@@ -17,6 +17,7 @@
 #include "proto/message.h"
 #include "storage/backup/takeover/takeover_key.h"
 #include "storage/encryption/aead.h"
+#include "storage/state/control/values.h"
 
 #define WATCH_INTERVAL_MS 500
 
@@ -28,7 +29,7 @@ const struct command_option takeover_options[] = {
         "a private key that cluster.takeover_keys lists, by default a recovery key; it makes the "
         "old nodes stop, and decrypts later backups. Stopping a running cluster needs two keys",
         .max_count = SR_TAKEOVER_SIGNATURES_MAX - 1),
-    OPTION("--accept DIGEST", "accept the losses that an earlier run has printed with this digest"),
+    ACCEPT_OPTION,
     {0}};
 
 /* ---- Keys ---- */
@@ -76,13 +77,6 @@ static size_t count_listed_keys(const struct takeover *takeover,
 
 /* ---- Targets ---- */
 
-static bool is_same_location(const struct sr_target_config *a, const struct sr_target_config *b)
-{
-    return sr_target_same_url(a->url, b->url) &&
-           sr_target_same_url(a->endpoint != NULL ? a->endpoint : "",
-                              b->endpoint != NULL ? b->endpoint : "");
-}
-
 void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
                          const char *keys_url)
 {
@@ -102,7 +96,7 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
         struct sr_target_config settings = sr_config_target_of(backup, &backup->targets[i]);
         size_t at = 0;
         while (at < takeover->target_count &&
-               !is_same_location(&takeover->targets[at].settings, &settings)) {
+               !sr_target_same_location(&takeover->targets[at].settings, &settings)) {
             at++;
         }
         if (at == takeover->target_count) {
@@ -338,9 +332,9 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
         }
         takeover_read_targets(takeover, parent, policy);
         SR_AUTO(sr_policy_close) struct sr_policy excess = {0};
-        bool has_space = round < TAKEOVER_LATER_POLICIES_MAX;
+        bool has_space = round < SR_LATER_POLICIES_MAX;
         struct sr_policy *later = has_space ? &takeover->later_policies[round] : &excess;
-        if (!takeover_find_later_policy(takeover, &known, later)) {
+        if (!sr_control_later_policy(sr_buf_bytes(&takeover->control_rows), &known, later)) {
             return;
         }
         if (has_space) {
@@ -460,7 +454,7 @@ void takeover_close(struct takeover *takeover)
     for (size_t i = 0; i < takeover->key_count; i++) {
         sr_recovery_private_free(takeover->owned_keys[i]);
     }
-    for (size_t i = 0; i < TAKEOVER_LATER_POLICIES_MAX; i++) {
+    for (size_t i = 0; i < SR_LATER_POLICIES_MAX; i++) {
         sr_policy_close(&takeover->later_policies[i]);
     }
     sr_message_free(takeover->generation);

@@ -19,16 +19,14 @@
 #define SR_CLIENT_CLI_OFFLINE_TAKEOVER_H
 
 #include "client/cli/core/command.h"
-#include "client/cli/offline/consent.h"
 #include "client/cli/offline/takeover_target.h"
+#include "client/cli/util/consent.h"
 #include "node/datadir/create.h"
 #include "storage/backup/takeover/control_fetch.h"
 #include "storage/mvcc/control/rows.h"
 
-/* How often a takeover follows a later policy to further targets. */
-#define TAKEOVER_LATER_POLICIES_MAX 4
 /* Those of the old policy, of the configuration, and of the later policies, and the source. */
-#define TAKEOVER_TARGETS_MAX ((2 + TAKEOVER_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
+#define TAKEOVER_TARGETS_MAX ((2 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
 
 extern const struct command_option takeover_options[];
 
@@ -61,7 +59,7 @@ struct takeover {
     struct takeover_target targets[TAKEOVER_TARGETS_MAX];
     size_t target_count;
     struct takeover_clusters clusters;
-    struct sr_policy later_policies[TAKEOVER_LATER_POLICIES_MAX]; /* the targets borrow from them */
+    struct sr_policy later_policies[SR_LATER_POLICIES_MAX]; /* the targets borrow from them */
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
     Strongroom__SignedGeneration *generation;
     struct sr_backup_secret *backup_secret; /* of the new cluster */
@@ -108,10 +106,6 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
  */
 int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *ret,
                                struct sr_err *err);
-/* If the rows have a policy with a higher stamp than @after, sets @after to that, and the zeroed
- * @ret to the policy, which the caller closes. */
-bool takeover_find_later_policy(const struct takeover *takeover, struct sr_control_stamp *after,
-                                struct sr_policy *ret);
 /* Prints what the new cluster has gotten from those rows. */
 void takeover_print_merged(const struct sr_control_installed *merged);
 

@@ -132,46 +132,15 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
 
 /* ---- Later policies ---- */
 
-/* @ret borrows from the merged list @rows. */
-static bool find_policy_row(const struct sr_buf *rows, struct sr_control_row *ret)
-{
-    struct sr_reader reader = sr_reader_of(rows->data, rows->size);
-    while (sr_control_row_read(&reader, ret)) {
-        if (ret->id[0] == SR_CONTROL_KIND(POLICY)) {
-            return ret->value.size > 0;
-        }
-    }
-    return false;
-}
-
 int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *ret,
                                struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf rows = {0};
-    struct sr_control_row row;
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(sr_control_read(view, 0, &rows, err));
-    *ret = find_policy_row(&rows, &row) ? row.stamp : (struct sr_control_stamp){0};
+    *ret = sr_control_policy_stamp(sr_buf_bytes(&rows));
     return SR_OK;
-}
-
-bool takeover_find_later_policy(const struct takeover *takeover, struct sr_control_stamp *after,
-                                struct sr_policy *ret)
-{
-    struct sr_control_row row;
-    if (!find_policy_row(&takeover->control_rows, &row) ||
-        sr_control_stamp_compare(row.stamp, *after) <= 0) {
-        return false;
-    }
-    *after = row.stamp;
-    SR_AUTO(sr_arena_close) struct sr_arena arena;
-    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    Strongroom__ControlValue *value = NULL;
-    struct sr_err ignored = {0}; /* installing the row reports it */
-    return sr_control_value_unpack(&row, &arena, &value, &ignored) == SR_OK &&
-           sr_policy_unpack(value->policy->settings, value->policy->n_settings, ret, &ignored) ==
-               SR_OK;
 }
 
 /* ---- The result ---- */

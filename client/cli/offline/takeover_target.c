@@ -4,28 +4,16 @@
  */
 #include "client/cli/offline/takeover_target.h"
 
-#include <string.h>
-
 #include "proto/lineage.h"
 #include "storage/backup/restore/plan.h"
-
-/* An operator is waiting, and a target that was lost with its region never responds. */
-#define ATTEMPTS_MAX       2
-#define CONNECT_TIMEOUT_MS 3000
-#define STALL_TIMEOUT_MS   10000
+#include "storage/backup/takeover/control_fetch.h"
 
 static int open_location(const struct takeover_target *target, const char *url,
                          struct sr_target **ret, struct sr_err *err)
 {
     struct sr_target_config settings =
         url != NULL ? sr_target_config_for_url(target->settings, url) : target->settings;
-    settings.bytes_per_second = 0;
-    if (strncmp(settings.url, "file:", strlen("file:")) != 0) { /* which rejects these settings */
-        settings.max_attempts = ATTEMPTS_MAX;
-        settings.connect_timeout_ms = CONNECT_TIMEOUT_MS;
-        settings.stall_timeout_ms = STALL_TIMEOUT_MS;
-    }
-    return sr_target_open(&settings, ret, err);
+    return sr_takeover_open_target(settings, ret, err);
 }
 
 static int read_newest_revision(struct takeover_target *target, uint64_t cluster_id,

@@ -134,6 +134,69 @@ static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMes
     }
 }
 
+/* ---- Reading the backups ---- */
+
+struct read_worker {
+    struct api_worker worker;
+    const struct sr_api_env *env;
+    uint64_t run_id;
+    struct sr_buf response; /* packed; this and the next are valid once the thread has exited */
+    struct sr_err err;
+};
+
+static void run_read(struct api_worker *worker)
+{
+    struct read_worker *task = sr_container(worker, struct read_worker, worker);
+    struct sr_err err = {0};
+    if (task->env->read_backups(task->env->arg, task->run_id, &task->response, &err) != SR_OK) {
+        task->err = err;
+    }
+}
+
+static void poll_read(struct sr_api *api, struct api_stream *stream)
+{
+    struct read_worker *task = sr_container(stream, struct read_worker, worker.stream);
+    if (!atomic_load(&task->worker.exited)) {
+        return;
+    }
+    struct sr_call *call = stream->call;
+    struct sr_err err = task->err;
+    SR_AUTO(sr_buf_close) struct sr_buf response = SR_TAKE(task->response);
+    api_stream_cancel(api, stream);
+    if (err.status == SR_OK) {
+        api_reply_body(api, call, 0, 0, sr_buf_bytes(&response));
+    } else {
+        sr_err_prefix(&err, "strongroom");
+        sr_call_fail(call, SR_GRPC_UNAVAILABLE, err.text);
+    }
+}
+
+static void free_read(struct api_worker *worker)
+{
+    struct read_worker *task = sr_container(worker, struct read_worker, worker);
+    sr_buf_close(&task->response);
+    sr_free(task);
+}
+
+static void handle_read_backups(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_worker_kind kind = {
+        .stream = {.poll = poll_read, .free = api_worker_cancel},
+        .name = "sr-failover",
+        .run = run_read,
+        .free = free_read};
+    if (!api_is_listed_admin(api, call) && !is_operator(api, call)) {
+        sr_call_fail_api(call, SR_API_FAILOVER_DENIED);
+        return;
+    }
+    struct read_worker *task = sr_zalloc(sizeof(*task));
+    task->env = api->env;
+    task->run_id = ((const Strongroom__V1__FailoverReadRequest *)message)->run_id;
+    if (!api_worker_start(api, &task->worker, call, &kind)) {
+        free_read(&task->worker);
+    }
+}
+
 /* ---- Steps ---- */
 
 struct step_worker {
@@ -244,6 +307,8 @@ static void handle_attach(struct sr_api *api, struct sr_call *call, ProtobufCMes
 static const struct api_method methods[] = {
     {"/strongroom.v1.Failover/Status", &strongroom__v1__failover_status_request__descriptor,
      handle_status, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {"/strongroom.v1.Failover/ReadBackups", &strongroom__v1__failover_read_request__descriptor,
+     handle_read_backups, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
     {"/strongroom.v1.Failover/Detach", &strongroom__v1__failover_request__descriptor, handle_detach,
      .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
     {"/strongroom.v1.Failover/Decide", &strongroom__v1__failover_request__descriptor, handle_decide,

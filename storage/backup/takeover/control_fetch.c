@@ -10,6 +10,22 @@
 #include "storage/backup/restore/archive_start.h"
 #include "storage/backup/signers.h"
 
+#define ATTEMPTS_MAX       2
+#define CONNECT_TIMEOUT_MS 3000
+#define STALL_TIMEOUT_MS   10000
+
+int sr_takeover_open_target(struct sr_target_config settings, struct sr_target **ret,
+                            struct sr_err *err)
+{
+    settings.bytes_per_second = 0;
+    if (strncmp(settings.url, "file:", strlen("file:")) != 0) { /* which rejects these settings */
+        settings.max_attempts = ATTEMPTS_MAX;
+        settings.connect_timeout_ms = CONNECT_TIMEOUT_MS;
+        settings.stall_timeout_ms = STALL_TIMEOUT_MS;
+    }
+    return sr_target_open(&settings, ret, err);
+}
+
 /* Only a full backup counts. A plan trusts all of its signer's own manifests, and that of the
  * newest full backup could be a retired key that a removed member still has. */
 static bool is_trusted(const struct sr_control_source *source, const struct sr_plan *plan)

@@ -13,6 +13,11 @@
 
 #include "storage/backup/restore/plan.h"
 
+/* As sr_target_open, but without a rate limit, and with short timeouts: an operator is waiting, and
+ * a target that was lost with its region never responds. */
+int sr_takeover_open_target(struct sr_target_config settings, struct sr_target **ret,
+                            struct sr_err *err);
+
 /* All is borrowed. */
 struct sr_control_source {
     struct sr_targets targets; /* connections to one target */

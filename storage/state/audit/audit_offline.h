@@ -3,6 +3,8 @@
  * Audit entries of the commands that create a cluster's first state: restore, recover, and import.
  * They write the entries before any node runs, so other members receive them in a snapshot. Call
  * these on the only thread that uses the store. They block.
+ *
+ * The last two only append entries, so a promotion also calls them in apply.
  */
 #ifndef SR_STORAGE_STATE_AUDIT_AUDIT_OFFLINE_H
 #define SR_STORAGE_STATE_AUDIT_AUDIT_OFFLINE_H

@@ -153,6 +153,7 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
     unsigned alarms = system_record == NULL ? 0 : system_record->cached[SR_CLUSTER_ALARMS];
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH) {

@@ -5,12 +5,24 @@
 #include <inttypes.h>
 
 #include "base/hex.h"
+#include "base/secret.h"
 #include "storage/audit/key_list.h"
+#include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/control/install_internal.h"
 
 /* Bounds the memtable, which nothing else flushes. */
 #define ROWS_PER_FLUSH 20000
+
+void sr_control_install_index(struct sr_control_install *install)
+{
+    sr_buf_append(&install->merged_list, install->own_list.data, install->own_list.size);
+    sr_buf_append(&install->merged_list, install->newer_list.data, install->newer_list.size);
+    sr_control_merge(&install->merged_list);
+    install->own = sr_control_index_of(sr_buf_bytes(&install->own_list));
+    install->newer = sr_control_index_of(sr_buf_bytes(&install->newer_list));
+    install->merged = sr_control_index_of(sr_buf_bytes(&install->merged_list));
+}
 
 int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
                             const struct sr_audit_origin *origin, struct sr_control_install **ret,
@@ -19,19 +31,15 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
     SR_AUTO_PTR(sr_control_install_close)
     struct sr_control_install *install = sr_zalloc(sizeof(*install));
     install->origin = origin;
+    sr_random_bytes(install->seed, sizeof(install->seed));
     sr_arena_init(&install->arena, SR_APPLY_UNPACK_BYTES_MAX);
     if (rows.size > 0) {
         SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
         SR_TRY(sr_view_open(store, &view, err));
         SR_TRY(sr_control_read(view, 0, &install->own_list, err));
         sr_control_newer(sr_buf_bytes(&install->own_list), rows, &install->newer_list);
-        sr_buf_append(&install->merged_list, install->own_list.data, install->own_list.size);
-        sr_buf_append(&install->merged_list, install->newer_list.data, install->newer_list.size);
-        sr_control_merge(&install->merged_list);
     }
-    install->own = sr_control_index_of(sr_buf_bytes(&install->own_list));
-    install->newer = sr_control_index_of(sr_buf_bytes(&install->newer_list));
-    install->merged = sr_control_index_of(sr_buf_bytes(&install->merged_list));
+    sr_control_install_index(install);
     *ret = SR_TAKE(install);
     return SR_OK;
 }
@@ -46,6 +54,7 @@ void sr_control_install_close(struct sr_control_install *install)
         sr_buf_wipe(&install->newer_list);
         sr_buf_wipe(&install->merged_list);
         sr_arena_close(&install->arena);
+        sr_secret_wipe(install->seed, sizeof(install->seed));
         sr_free(install);
     }
 }
@@ -157,7 +166,7 @@ static int store_rows(struct sr_control_install *install, struct sr_control_rows
         row.revision = install->store->apply.revision;
         sr_control_put(install->store, &row);
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
-            SR_TRY(sr_store_flush_offline(install->store, err));
+            SR_TRY(sr_control_install_flush(install, err));
         }
     }
     return SR_OK;
@@ -168,7 +177,7 @@ static int audit_rows(struct sr_control_install *install, struct sr_err *err)
     for (size_t i = 0; i < install->newer.count; i++) {
         SR_TRY(audit_row(install, &install->newer.rows[i], err));
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
-            SR_TRY(sr_store_flush_offline(install->store, err));
+            SR_TRY(sr_control_install_flush(install, err));
         }
     }
     return SR_OK;
@@ -196,13 +205,14 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
         }
     }
     enter_store(install, store);
-    SR_TRY(sr_control_install_users(install, err));
+    SR_TRY(sr_control_install_omit(install, sr_control_install_users(install, err), "users",
+                                   (struct sr_bytes){0}, err));
     SR_TRY(sr_control_install_policy(install, err));
     SR_TRY(store_rows(
         install, newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(PENDING)),
         err));
     SR_TRY(sr_control_ensure_root(install, err));
-    return sr_store_flush_offline(store, err);
+    return sr_control_install_flush(install, err);
 }
 
 static struct sr_control_installed count_rows(const struct sr_control_install *install)
@@ -236,5 +246,5 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
                       newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(ERASURE)), err));
     SR_TRY(sr_control_show_held_subjects(install, err));
     *ret = count_rows(install);
-    return sr_store_flush_offline(store, err);
+    return sr_control_install_flush(install, err);
 }

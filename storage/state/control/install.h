@@ -14,7 +14,8 @@
  * The state is changed by the code that applies commands, so it stays valid. An installed row keeps
  * its original stamp: it is not this cluster's change. Without newer rows, nothing is changed.
  *
- * For a store without threads. The functions block. After a failure, discard the store.
+ * For a store without threads. The functions block. After a failure, discard the store. A promotion
+ * runs the same steps in apply (install_command.h).
  */
 #ifndef SR_STORAGE_STATE_CONTROL_INSTALL_H
 #define SR_STORAGE_STATE_CONTROL_INSTALL_H

@@ -12,6 +12,11 @@
 struct sr_control_install {
     struct sr_store *store; /* during a step */
     const struct sr_audit_origin *origin;
+    /* That of a promotion, which is being applied. NULL: the store has no threads. */
+    const Strongroom__ControlInstall *command;
+    uint8_t seed[SR_KEY_BYTES]; /* of sr_control_install_random */
+    uint64_t derived;           /* how many values that has returned */
+    size_t cost;                /* of the changes of subjects so far */
     struct sr_buf own_list;
     struct sr_buf newer_list;
     struct sr_buf merged_list;
@@ -21,6 +26,7 @@ struct sr_control_install {
     struct sr_arena arena;          /* for unpacked values; reset after each part */
     uint64_t held_erasures;
     uint64_t conflicting_erasures;
+    uint64_t omitted; /* see sr_control_install_omit */
 };
 
 /* Consecutive rows of an index. */
@@ -62,6 +68,24 @@ static inline bool sr_control_has_parent(const struct sr_control_index *index,
            sr_control_stamp_compare(parent->stamp, row->stamp) <= 0;
 }
 
+/* ---- install.c ---- */
+
+/* Derives the merged list and the indexes from own_list and newer_list. */
+void sr_control_install_index(struct sr_control_install *install);
+
+/* ---- install_context.c: what differs between apply and a store without threads ---- */
+
+/* Flush the store, or do so if its memtable is full. In apply they do nothing. */
+int sr_control_install_flush(struct sr_control_install *install, struct sr_err *err);
+int sr_control_install_flush_if_full(struct sr_control_install *install, struct sr_err *err);
+/* Returns the next secret value, which is the same on all members. */
+void sr_control_install_random(struct sr_control_install *install, uint8_t ret[SR_KEY_BYTES]);
+/* Handles the @status of a change that reads nothing from disk, and has no effect if it fails.
+ * @what names it in the audit log, and @subject may be empty. Without threads, this returns
+ * @status. In apply, it records a failure and returns SR_OK. */
+int sr_control_install_omit(struct sr_control_install *install, int status, const char *what,
+                            struct sr_bytes subject, struct sr_err *err);
+
 /* ---- install_users.c ---- */
 
 int sr_control_install_users(struct sr_control_install *install, struct sr_err *err);
@@ -76,6 +100,10 @@ int sr_control_install_indexes(struct sr_control_install *install, struct sr_err
 
 /* ---- install_subjects.c ---- */
 
+/* Scans the records for the subjects that need an erasure, and appends them to @out, as in
+ * ControlInstall.erased_subjects. */
+int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_point keys,
+                           struct sr_buf *out, struct sr_err *err);
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
                                 struct sr_err *err);
 /* Cancels the pending erasures of held subjects, as placing a hold does. */

@@ -2,9 +2,11 @@
  *
  * Installs the newer control rows of the policy record, one kind at a time.
  *
- * The settings are only stored here. The first leader applies their effects, as it does for any
- * inherited policy, and restarts the grace periods.
+ * The settings are only stored here. After a restore or a recovery, the first leader applies their
+ * effects, as it does for any inherited policy, and restarts the grace periods. In a promotion,
+ * install_command.c applies them.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -105,7 +107,8 @@ static int install_holds(struct sr_control_install *install, struct sr_err *err)
         Strongroom__ControlValue *value = NULL;
         if (rows.list[i].value.size > 0) {
             SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
-            SR_TRY(place_hold(install->store, value->hold, err));
+            SR_TRY(sr_control_install_omit(install, place_hold(install->store, value->hold, err),
+                                           "hold", sr_bytes_from(value->hold->subject), err));
         }
     }
     return SR_OK;
@@ -219,19 +222,24 @@ static int install_actions(struct sr_control_install *install, struct sr_err *er
 
 int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err)
 {
+    const struct sr_bytes no_subject = {0};
     sr_arena_reset(&install->arena);
-    SR_TRY(install_settings(install, err));
+    SR_TRY(sr_control_install_omit(install, install_settings(install, err), "policy", no_subject,
+                                   err));
     SR_TRY(install_holds(install, err));
     SR_TRY(install_revocations(install, err));
-    return install_actions(install, err);
+    return sr_control_install_omit(install, install_actions(install, err), "pending actions",
+                                   no_subject, err);
 }
 
 /* ---- Indexes ---- */
 
-/* Runs the steps of builds and drops that a leader would propose, until none is left. */
-static int finish_indexes(struct sr_store *store, struct sr_err *err)
+/* Runs the steps of builds and drops that a leader would propose, until none is left. In apply,
+ * they would be unbounded, and are left to the leader. */
+static int finish_indexes(struct sr_control_install *install, struct sr_err *err)
 {
-    for (;;) {
+    struct sr_store *store = install->store;
+    while (install->command == NULL) {
         SR_SHARED const Strongroom__V1__PolicyState *old =
             sr_system_record_current(store, SR_SYSTEM_POLICY);
         if (sr_index_unfinished(old, true) == NULL) {
@@ -244,6 +252,7 @@ static int finish_indexes(struct sr_store *store, struct sr_err *err)
         SR_TRY(sr_policy_state_install(store, next, err));
         SR_TRY(sr_store_flush_if_full(store, err));
     }
+    return SR_OK;
 }
 
 /* Creates @index, or with NULL drops the index @name. */
@@ -269,6 +278,17 @@ static int edit_index(struct sr_store *store, const char *name,
                           "index %s: %s", name, sr_api_error_text(error));
     }
     return sr_policy_state_install(store, next, err);
+}
+
+/* The same. In apply, an index whose definition has changed is only dropped, because its name is
+ * not free yet. */
+static int install_index(struct sr_control_install *install, const char *name,
+                         const Strongroom__V1__IndexStatus *index, struct sr_err *err)
+{
+    char what[128];
+    (void)snprintf(what, sizeof(what), "index %.100s", name);
+    return sr_control_install_omit(install, edit_index(install->store, name, index, err), what,
+                                   (struct sr_bytes){0}, err);
 }
 
 /* Sets @ret to the index that @row defines, or to NULL if it is dropped. */
@@ -311,13 +331,13 @@ int sr_control_install_indexes(struct sr_control_install *install, struct sr_err
         if (row != NULL) {
             SR_TRY(unpack_index(install, row, &newer, err));
             SR_TRY(can_stay(old->indexes[i], newer) ? SR_OK
-                                                    : edit_index(install->store, name, NULL, err));
+                                                    : install_index(install, name, NULL, err));
         }
     }
-    SR_TRY(finish_indexes(install->store, err)); /* a name is free only after its drop */
+    SR_TRY(finish_indexes(install, err)); /* a name is free only after its drop */
     for (size_t i = 0; i < rows.count; i++) {
         SR_TRY(unpack_index(install, &rows.list[i], &newer, err));
-        SR_TRY(newer != NULL ? edit_index(install->store, newer->name, newer, err) : SR_OK);
+        SR_TRY(newer != NULL ? install_index(install, newer->name, newer, err) : SR_OK);
     }
-    return finish_indexes(install->store, err);
+    return finish_indexes(install, err);
 }

@@ -3,7 +3,8 @@
  * Repeats the erasures, the requests for them, and the cancellations that other sources have.
  *
  *   1. add the subject patterns that those rows name;
- *   2. erase: the row has only the subject's ID, so the records are scanned for its prefix;
+ *   2. erase: the row has only the subject's ID, so the records are scanned for its prefix. In a
+ *      promotion, the source has done that;
  *   3. hide or show each subject, as its newer row requires.
  *
  * A row that is newer than the store's own is also newer than all of its records, unless the two
@@ -17,6 +18,7 @@
 
 #include "base/hex.h"
 #include "base/secret.h"
+#include "proto/subject.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/control/install_internal.h"
@@ -53,7 +55,7 @@ static void request_open(struct request *request, struct sr_control_install *ins
 {
     struct sr_store *store = install->store;
     struct sr_apply_context *context = store->apply_context;
-    sr_random_bytes(request->random, sizeof(request->random));
+    sr_control_install_random(install, request->random);
     strongroom__erasure_erase__init(&request->message);
     request->message.subject = sr_binary_from(subject);
     request->message.reason = sr_unconst(REASON);
@@ -73,14 +75,28 @@ static void request_close(struct request *request)
     (void)sr_cost_end(&request->cost);
 }
 
-static int finish_request(struct sr_control_install *install, const struct request *request,
-                          struct sr_err *err)
+/* Whether @request may run. All requests of a promotion are in one log entry, whose changes stay in
+ * memory until it ends. */
+static bool may_run(const struct sr_control_install *install, struct request *request)
 {
-    if (request->error != SR_API_NONE) {
-        return sr_err_set(err, SR_LIMIT, "repeat a later erasure or cancellation: %s",
-                          sr_api_error_text(request->error));
+    if (install->command != NULL && install->cost > SR_PROMOTION_COST_MAX) {
+        request->error = SR_API_TOO_EXPENSIVE;
     }
-    return sr_store_flush_if_full(install->store, err);
+    return request->error == SR_API_NONE;
+}
+
+/* @what is as for sr_control_install_omit. */
+static int finish_request(struct sr_control_install *install, const struct request *request,
+                          const char *what, struct sr_err *err)
+{
+    install->cost += SIZE_MAX - request->cost.work.left;
+    if (request->error != SR_API_NONE) {
+        int status = sr_err_set(err, SR_LIMIT, "repeat a later %s: %s", what,
+                                sr_api_error_text(request->error));
+        return sr_control_install_omit(install, status, what,
+                                       sr_bytes_from(request->message.subject), err);
+    }
+    return sr_control_install_flush_if_full(install, err);
 }
 
 static int hide(struct sr_control_install *install, const Strongroom__HiddenSubject *hidden,
@@ -93,9 +109,11 @@ static int hide(struct sr_control_install *install, const Strongroom__HiddenSubj
     request.message.grace_period_ms = hidden->grace_period_ms > 0 ? hidden->grace_period_ms : 1;
     request.message.checked_ms = install->origin->time_ms;
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, &request.message);
-    SR_TRY(sr_erasure_apply(&request.change, &command, hidden->time_ms, &(struct sr_reply){0},
-                            &request.error, err));
-    return finish_request(install, &request, err);
+    if (may_run(install, &request)) {
+        SR_TRY(sr_erasure_apply(&request.change, &command, hidden->time_ms, &(struct sr_reply){0},
+                                &request.error, err));
+    }
+    return finish_request(install, &request, "erasure request", err);
 }
 
 static int cancel(struct sr_control_install *install, struct sr_bytes prefix, struct sr_err *err)
@@ -103,9 +121,11 @@ static int cancel(struct sr_control_install *install, struct sr_bytes prefix, st
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, prefix);
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CANCEL, cancel, &request.message);
-    SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
-                            &(struct sr_reply){0}, &request.error, err));
-    return finish_request(install, &request, err);
+    if (may_run(install, &request)) {
+        SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
+                                &(struct sr_reply){0}, &request.error, err));
+    }
+    return finish_request(install, &request, "cancellation", err);
 }
 
 /* @row is in the subject table, and hidden. The reference keeps its prefix while it is shown. */
@@ -124,14 +144,16 @@ static int erase(struct sr_control_install *install, const struct sr_control_row
     SR_AUTO(request_close) struct request request = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     request_open(&request, install, prefix);
-    SR_TRY(sr_erasure_repeat(&request.change, row->id + 1, &request.message,
-                             install->origin->time_ms, &request.error, err));
+    if (may_run(install, &request)) {
+        SR_TRY(sr_erasure_repeat(&request.change, row->id + 1, &request.message,
+                                 install->origin->time_ms, &request.error, err));
+    }
     if (request.error == SR_API_NONE && prefix.size > 0) {
         sr_audit_keys_add_prefix(&keys, SR_AUDIT_DELETE, prefix);
         SR_TRY(sr_audit_record_deletion(install->store, install->origin, "erased",
                                         sr_buf_bytes(&keys), err));
     }
-    return finish_request(install, &request, err);
+    return finish_request(install, &request, "erasure", err);
 }
 
 /* ---- Patterns ---- */
@@ -153,11 +175,15 @@ static int configure(struct sr_control_install *install, char *pattern, struct s
     patterns.patterns = &pattern;
     patterns.n_patterns = pattern != NULL;
     patterns.random = request.message.random;
-    patterns.lineage = sr_random_id();
+    uint8_t lineage[SR_KEY_BYTES]; /* another value, because the lineage is public */
+    sr_control_install_random(install, lineage);
+    patterns.lineage = sr_get_u64(lineage) | 1;
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CONFIGURE, configure, &patterns);
     SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
                             &(struct sr_reply){0}, &request.error, err));
-    return request.error == SR_API_SUBJECT_PATTERN ? SR_OK : finish_request(install, &request, err);
+    return request.error == SR_API_SUBJECT_PATTERN
+               ? SR_OK
+               : finish_request(install, &request, "subject pattern", err);
 }
 
 /* Failing instead would leave the operator without any way to take over. */
@@ -172,7 +198,7 @@ static int report_conflict(struct sr_control_install *install, const struct sr_c
     sr_audit_detail(&description, "row", "%s", sr_hex(row->id, sizeof(row->id), id));
     SR_TRY(sr_audit_record_merge(install->store, install->origin, &description.detail,
                                  (struct sr_bytes){0}, err));
-    return sr_store_flush_if_full(install->store, err);
+    return sr_control_install_flush_if_full(install, err);
 }
 
 /* @row is of a hidden or an erased subject, and no tombstone. */
@@ -260,10 +286,50 @@ static bool needs_erasure(const struct sr_control_install *install,
     return info.erased == 0 || info.has_key;
 }
 
-/* Appends the size u16 and the prefix of each subject with records that needs an erasure. A subject
- * without a key can have records too, which are older than its pattern. */
-static int find_prefixes(struct sr_control_install *install, struct sr_keys_point keys,
-                         struct sr_buf *out, struct sr_err *err)
+/* The patterns of the subjects to look for. They are in the arena. */
+struct wanted_patterns {
+    const char *list[SR_SUBJECT_PATTERNS_MAX];
+    size_t count;
+};
+
+/* They come from the rows, because the source of a promotion may not have the pattern yet. */
+static int list_patterns(struct sr_control_install *install, struct sr_keys_point keys,
+                         struct wanted_patterns *ret, struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
+    sr_arena_reset(&install->arena);
+    for (size_t i = 0; i < rows.count && ret->count < SR_SUBJECT_PATTERNS_MAX; i++) {
+        Strongroom__ControlValue *value = NULL;
+        if (!needs_erasure(install, &rows.list[i], keys)) {
+            continue;
+        }
+        SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
+        bool is_new = sr_subject_pattern_is_valid(value->erasure->pattern);
+        for (size_t k = 0; is_new && k < ret->count; k++) {
+            is_new = strcmp(ret->list[k], value->erasure->pattern) != 0;
+        }
+        if (is_new) {
+            ret->list[ret->count++] = value->erasure->pattern;
+        }
+    }
+    return SR_OK;
+}
+
+/* Returns the subject of @key by the store's patterns, or else by @wanted; empty if it has none. */
+static struct sr_bytes subject_of(const struct sr_subject_patterns *own,
+                                  const struct wanted_patterns *wanted, struct sr_bytes key)
+{
+    size_t size = sr_subject_patterns_match(own, key, UINT32_MAX);
+    for (size_t i = 0; size == 0 && i < wanted->count; i++) {
+        size = sr_subject_size(wanted->list[i], key);
+    }
+    return (struct sr_bytes){key.data, size};
+}
+
+/* A subject without a key can have records too, which are older than its pattern. */
+int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_point keys,
+                           struct sr_buf *out, struct sr_err *err)
 {
     struct sr_store *store = install->store;
     struct sr_subject_patterns *patterns = &store->apply_context->patterns;
@@ -271,16 +337,21 @@ static int find_prefixes(struct sr_control_install *install, struct sr_keys_poin
     const struct sr_interval all = {SR_SMALLEST_KEY, SR_NO_END};
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf last = {0};
+    struct wanted_patterns wanted = {0};
     struct sr_bytes key;
     struct sr_version version;
     uint8_t id[SR_CONTROL_ID_BYTES];
+    SR_TRY(list_patterns(install, keys, &wanted, err));
+    if (wanted.count == 0) {
+        return SR_OK;
+    }
     sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
     SR_TRY(sr_scan_open(view, &all, INT64_MAX, NULL, &scan, err));
     sr_scan_include_compacted(scan);
     view->shows_hidden = true;
     int status = SR_OK;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
-        struct sr_bytes prefix = {key.data, sr_subject_patterns_match(patterns, key, UINT32_MAX)};
+        struct sr_bytes prefix = subject_of(patterns, &wanted, key);
         if (prefix.size == 0 || sr_bytes_equal(prefix, sr_buf_bytes(&last))) {
             continue;
         }
@@ -294,6 +365,15 @@ static int find_prefixes(struct sr_control_install *install, struct sr_keys_poin
     }
     view->shows_hidden = false;
     return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* False if its pattern conflicts with the store's, which add_pattern has reported. */
+static bool is_subject(const struct sr_control_install *install, struct sr_bytes prefix)
+{
+    struct sr_subject_patterns *patterns = &install->store->apply_context->patterns;
+    sr_subject_patterns_update(patterns, install->store->system_records[SR_SYSTEM_ERASURE]);
+    return prefix.size > 0 &&
+           sr_subject_patterns_match(patterns, prefix, UINT32_MAX) == prefix.size;
 }
 
 /* @prefix is as for erase. */
@@ -314,18 +394,20 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
 {
     struct sr_control_rows rows =
         sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
-    SR_AUTO(sr_buf_wipe) struct sr_buf prefixes = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
     uint8_t id[SR_CONTROL_ID_BYTES];
-    bool needs_scan = false;
-    for (size_t i = 0; i < rows.count && !needs_scan; i++) {
-        needs_scan = needs_erasure(install, &rows.list[i], keys);
-    }
-    SR_TRY(needs_scan ? find_prefixes(install, keys, &prefixes, err) : SR_OK);
+    SR_TRY(install->command == NULL ? sr_control_find_erased(install, keys, &found, err) : SR_OK);
+    struct sr_bytes prefixes = install->command == NULL
+                                   ? sr_buf_bytes(&found)
+                                   : sr_bytes_from(install->command->erased_subjects);
     struct sr_reader reader = sr_reader_of(prefixes.data, prefixes.size);
-    while (sr_reader_left(&reader) > 0) {
+    while (!reader.failed && sr_reader_left(&reader) > 0) {
         struct sr_bytes prefix = sr_read_bytes(&reader, sr_read_u16(&reader));
         sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
-        SR_TRY(erase_unless_held(install, sr_control_index_find(&install->newer, id), prefix, err));
+        const struct sr_control_row *row = sr_control_index_find(&install->newer, id);
+        if (needs_erasure(install, row, keys) && is_subject(install, prefix)) {
+            SR_TRY(erase_unless_held(install, row, prefix, err));
+        }
     }
     /* A subject without records can still have its key, which decrypts older backups. */
     for (size_t i = 0; i < rows.count; i++) {

@@ -155,6 +155,43 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
     return SR_OK;
 }
 
+/* ---- The policy ---- */
+
+/* @ret borrows from the merged list @rows. */
+static bool find_policy_row(struct sr_bytes rows, struct sr_control_row *ret)
+{
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    while (sr_control_row_read(&reader, ret)) {
+        if (ret->id[0] == SR_CONTROL_KIND(POLICY)) {
+            return ret->value.size > 0;
+        }
+    }
+    return false;
+}
+
+struct sr_control_stamp sr_control_policy_stamp(struct sr_bytes rows)
+{
+    struct sr_control_row row;
+    return find_policy_row(rows, &row) ? row.stamp : (struct sr_control_stamp){0};
+}
+
+bool sr_control_later_policy(struct sr_bytes rows, struct sr_control_stamp *after,
+                             struct sr_policy *ret)
+{
+    struct sr_control_row row;
+    if (!find_policy_row(rows, &row) || sr_control_stamp_compare(row.stamp, *after) <= 0) {
+        return false;
+    }
+    *after = row.stamp;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *value = NULL;
+    struct sr_err ignored = {0};
+    return sr_control_value_unpack(&row, &arena, &value, &ignored) == SR_OK &&
+           sr_policy_unpack(value->policy->settings, value->policy->n_settings, ret, &ignored) ==
+               SR_OK;
+}
+
 /* ---- Differences ---- */
 
 /* One of protobuf-c's lists of messages, which have a type for each message. */

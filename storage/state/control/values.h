@@ -15,6 +15,7 @@
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
 #include "storage/mvcc/control/rows.h"
+#include "storage/policy/policy.h"
 
 /* The kind of a row, such as SR_CONTROL_KIND(HOLD). It is the first byte of its ID. */
 #define SR_CONTROL_KIND(KIND) STRONGROOM__CONTROL_VALUE__KIND_##KIND
@@ -30,6 +31,13 @@ void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf 
  * it. SR_CORRUPT: it is malformed, or does not belong to the row's ID. */
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,
                             Strongroom__ControlValue **ret, struct sr_err *err);
+
+/* Returns the stamp of the policy in the merged list @rows; zero if it has none. */
+struct sr_control_stamp sr_control_policy_stamp(struct sr_bytes rows);
+/* If that is higher than @after, sets @after to it, and the zeroed @ret to the policy, which the
+ * caller closes. Also false if the policy is invalid, which installing its row reports. */
+bool sr_control_later_policy(struct sr_bytes rows, struct sr_control_stamp *after,
+                             struct sr_policy *ret);
 
 /* Lists the rows in which two states may differ: those of @before in @before_rows, and those of
  * @after in @after_rows. The cost of the unchanged parts is that of packing them. */

@@ -12,13 +12,14 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.audit.report_cluster import add_users
 from harness.auth.tls import connect
+from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses, wait_announced
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
-from harness.erasure.cluster import PATTERN, records, status
+from harness.erasure.cluster import PATTERN, status
 from harness.settings import reload
 
 NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
@@ -32,44 +33,6 @@ def site(tmp_path):
     made.cluster.pki.client("root")
     yield made
     made.close()
-
-
-def run(cluster, *lines, **options):
-    for line in lines:
-        cluster.strongroom(*line.split(), **options)
-
-
-def back_up_changes(cluster, targets=slice(None)):
-    """A change of users or holds need not have a revision, but the backup of a later write includes it."""
-    cluster.put("mark", "x")
-    Site.back_up(cluster, targets)
-
-
-def hide(cluster, number):
-    run(cluster, f"erase person/{number}/ --reason request --yes")
-
-
-def erase(cluster, number):
-    """Destroys the subject's key. The erasure may then still wait for the wipe of an earlier cluster."""
-    hide(cluster, number)
-    run(cluster, f"erase person/{number}/ --confirm --reason checked --yes --wait 0", client="root", check=False)
-    assert number not in hidden(cluster) + readable(cluster)
-
-
-def users(cluster):
-    return cluster.strongroom("user", "list").stdout.split()
-
-
-def holds(cluster):
-    return [hold["subject"] for hold in cli_json(cluster, "hold", "list")]
-
-
-def hidden(cluster):
-    return sorted(int(one.subject.split(b"/")[1]) for one in status(cluster.nodes[0]).hidden)
-
-
-def readable(cluster, **options):
-    return [int(key.split(b"/")[1]) for key in records(cluster.nodes[0], **options) if key.startswith(b"person/")]
 
 
 def merged(result):

@@ -138,7 +138,7 @@ METHODS = [
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied
     *((f"strongroom.v1.Failover/{method}", b"", ALL)  # likewise
-      for method in ("Status", "Detach", "Decide", "Promote", "Attach")),
+      for method in ("Status", "ReadBackups", "Detach", "Decide", "Promote", "Attach")),
     ("strongroom.v1.Cluster/MemberStatus", b"", USERS),
     ("strongroom.v1.Cluster/MemberAdd", b"", ROOT),
     ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),

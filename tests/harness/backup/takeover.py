@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads and accepts the losses that `backup restore` and `cluster recover` list (docs/operations/takeovers.md)."""
+"""Reads and accepts the losses that a takeover lists (docs/operations/takeovers.md)."""
 
 import json
 import re
@@ -27,11 +27,16 @@ def losses(result):
     return [line["text"] for line in lines if line["type"] == "loss"] + re.findall(r"^  LOSS +(.*)", result.stdout, re.M)
 
 
-def accept_losses(rejected, *expected):
-    """Runs a rejected command again with the --accept that it printed, and returns the result. Each loss must contain
-    one of the expected texts, so that a test never accepts a loss that it did not cause."""
+def digest_of(rejected, *expected):
+    """Returns the --accept that a rejected command has printed. Each loss must contain one of the expected texts, so
+    that a test never accepts a loss that it did not cause."""
     digest = re.search(r"--accept ([0-9a-f]+)", rejected.stderr)
     assert rejected.returncode == 1 and digest and losses(rejected), rejected.stdout + rejected.stderr
     assert all(any(text in loss for text in expected) for loss in losses(rejected)), losses(rejected)
-    return subprocess.run([*rejected.args, "--accept", digest[1]], capture_output=True, text=True,
+    return digest[1]
+
+
+def accept_losses(rejected, *expected):
+    """Runs a rejected command again with that digest and without its environment, and returns the result."""
+    return subprocess.run([*rejected.args, "--accept", digest_of(rejected, *expected)], capture_output=True, text=True,
                           timeout=WAIT_TIMEOUT_S, check=False)

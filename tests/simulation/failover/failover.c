@@ -39,7 +39,7 @@ int failover_member_starts(struct member *member, struct sr_raftlog_state *state
         world_chance(world, 2)) {
         member->disk.cut_after = 1 + (unsigned)world_random(world, 10);
     }
-    int status = sr_failover_start(&member->place, &storage, err);
+    int status = sr_failover_start(&member->place, &storage, NULL, err);
     member->is_fenced = status == SR_SUPERSEDED;
     counts->fenced += member->is_fenced;
     if (member->place.current_cluster_id != before) {

@@ -127,6 +127,34 @@ static inline Strongroom__Command *switchover(const char *region)
     return command;
 }
 
+static inline Strongroom__MemberInfo *in_region(uint64_t id, const char *region, bool standby)
+{
+    Strongroom__MemberInfo *record = member(id, "a", !standby, 0);
+    record->region = text_of(region);
+    record->standby = standby;
+    return record;
+}
+
+/* The promotion of member 2 in the region "west", as the next entry. */
+static inline Strongroom__Command *promotion_of_west(const struct fixture *fixture)
+{
+    static uint64_t voters[] = {2};
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION);
+    Strongroom__Lineage *lineage = command->cluster->promotion = commands_alloc(sizeof(*lineage));
+    Strongroom__Promotion *promotion = commands_alloc(sizeof(*promotion));
+    strongroom__lineage__init(lineage);
+    strongroom__promotion__init(promotion);
+    lineage->promotions = list_add(lineage->promotions, &lineage->n_promotions, promotion);
+    promotion->from_cluster_id = 1;
+    promotion->cluster_id = 2;
+    promotion->region = text_of("west");
+    promotion->term = COMMANDS_TERM;
+    promotion->last_index = sr_store_applied_index(fixture->store);
+    promotion->voters = voters;
+    promotion->n_voters = 1;
+    return command;
+}
+
 static inline Strongroom__Command *update_member(uint64_t id, const char *address)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE);

@@ -522,7 +522,7 @@ static void follow_promotion(struct node *node)
     fixture_ok(sr_datadir_set_lineage(&node->dir, &file, &err), &err);
     open_store(node, &storage.store);
     open_log(node, &storage.log, &log_state);
-    fixture_ok(sr_failover_start(&node->dir, &storage, &err), &err);
+    fixture_ok(sr_failover_start(&node->dir, &storage, NULL, &err), &err);
     assert_int_equal(node->dir.current_cluster_id, promotion.cluster_id);
     sr_raftlog_close(storage.log);
     sr_store_close(storage.store);

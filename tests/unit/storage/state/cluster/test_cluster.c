@@ -244,14 +244,6 @@ static void promotion_is_for_learners(void **state)
     apply_fails(fixture, promote_member(4), SR_API_NOT_A_LEARNER);
 }
 
-static Strongroom__MemberInfo *in_region(uint64_t id, const char *region, bool standby)
-{
-    Strongroom__MemberInfo *record = member(id, "a", !standby, 0);
-    record->region = text_of(region);
-    record->standby = standby;
-    return record;
-}
-
 static Strongroom__Command *publish_region(uint64_t id, const char *region)
 {
     Strongroom__MemberInfo *record = in_region(id, region, false);
@@ -296,26 +288,6 @@ static void a_switchover_swaps_the_roles_of_two_regions(void **state)
     }
     applied(fixture, switchover("east"));
     assert_membership(fixture, "epoch 4: 1 n1/a V2, 2 n2/a V0, 3 n3/a S0, 4 n4/a S0, 5 n5/a L0");
-}
-
-/* The promotion of member 2 in the region "west", as the next entry. */
-static Strongroom__Command *promotion_of_west(const struct fixture *fixture)
-{
-    static uint64_t voters[] = {2};
-    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION);
-    Strongroom__Lineage *lineage = command->cluster->promotion = commands_alloc(sizeof(*lineage));
-    Strongroom__Promotion *promotion = commands_alloc(sizeof(*promotion));
-    strongroom__lineage__init(lineage);
-    strongroom__promotion__init(promotion);
-    lineage->promotions = list_add(lineage->promotions, &lineage->n_promotions, promotion);
-    promotion->from_cluster_id = 1;
-    promotion->cluster_id = 2;
-    promotion->region = text_of("west");
-    promotion->term = COMMANDS_TERM;
-    promotion->last_index = sr_store_applied_index(fixture->store);
-    promotion->voters = voters;
-    promotion->n_voters = 1;
-    return command;
 }
 
 static void a_promotion_replaces_the_members_and_skips_revisions(void **state)

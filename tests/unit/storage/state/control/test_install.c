@@ -13,10 +13,12 @@
 #include "storage/state/auth/users_command.h"
 #include "storage/state/auth/users_state.h"
 #include "storage/state/control/install.h"
+#include "storage/state/control/install_command.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/control/values.h"
 #include "storage/state/index/build.h"
 #include "tests/unit/storage/archive_fixture.h"
+#include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 #include "tests/unit/storage/user_commands.h"
@@ -620,6 +622,121 @@ static void a_row_with_the_value_of_another_name_is_rejected(void **state)
     assert_int_equal(sr_control_install_rules(install, own.store, &failure), SR_CORRUPT);
 }
 
+/* ---- In a promotion ---- */
+
+static Strongroom__Command *install_command(const struct sr_control_changes *changes)
+{
+    static uint8_t random[SR_KEY_BYTES] = {1};
+    Strongroom__Command *command = command_new();
+    Strongroom__ControlInstall *install = commands_alloc(sizeof(*install));
+    strongroom__control_install__init(install);
+    install->rows = sr_binary_from(sr_buf_bytes(&changes->rows));
+    install->replaced = sr_binary_from(sr_buf_bytes(&changes->replaced));
+    install->erased_subjects = sr_binary_from(sr_buf_bytes(&changes->erased_subjects));
+    install->random = (ProtobufCBinaryData){sizeof(random), random};
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL;
+    command->control_install = install;
+    return command;
+}
+
+static void add_standby(void)
+{
+    Strongroom__MemberInfo *members[] = {in_region(1, "east", false), in_region(2, "west", true)};
+    both(init_members(2, members));
+}
+
+/* Returns what `own` lacks of `other`, as its promotion would find it. */
+static struct sr_control_changes later_changes(void)
+{
+    struct sr_control_changes changes = {0};
+    LIST rows = rows_of(&other);
+    fixture_flush(&own);
+    OK(sr_control_changes_select(own.store, sr_buf_bytes(&rows), &changes, &failure));
+    OK(sr_control_changes_find_erased(own.store, &changes, &failure));
+    return changes;
+}
+
+/* Promotes `own` with @changes, and returns the error of their install. */
+static enum sr_api_error promote_with(const struct sr_control_changes *changes)
+{
+    LIST batch = {0};
+    batch_add(&batch, promotion_of_west(&own));
+    batch_add(&batch, install_command(changes));
+    OK(apply_batch(&own, &batch, &failure));
+    assert_int_equal(outcomes.list[0].error, SR_API_NONE);
+    fixture_flush(&own);
+    fixture_reopen(&own);
+    return outcomes.list[1].error;
+}
+
+static uint64_t omitted_changes(void)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(own.store);
+    return membership->merge->omitted;
+}
+
+#define CHANGES SR_AUTO(sr_control_changes_close) struct sr_control_changes
+
+static void a_promotion_installs_rows_only_in_its_own_entry(void **state)
+{
+    (void)state;
+    add_standby();
+    applied(&other, place_hold("p/1/"));
+    CHANGES changes = later_changes();
+    apply_fails(&own, install_command(&changes), SR_API_MEMBER_INVALID);
+    applied(&own, promotion_of_west(&own));
+    apply_fails(&own, install_command(&changes), SR_API_MEMBER_INVALID);
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->n_holds, 0);
+}
+
+static void a_promotion_erases_below_a_pattern_that_its_source_lacks(void **state)
+{
+    (void)state;
+    add_standby();
+    both(put_text("q/1/a", "old"));
+    both(put_text("q/2/a", "old"));
+    add_pattern(&other, "q/*/");
+    erase_completely(&other, "q/1/");
+    CHANGES changes = later_changes();
+    assert_int_equal(promote_with(&changes), SR_API_NONE);
+    assert_int_equal(live_records("q/1/a"), 0);
+    assert_int_equal(live_records("q/2/a"), 1);
+    assert_int_equal(omitted_changes(), 0);
+}
+
+static void a_promotion_omits_what_the_state_cannot_take_and_installs_the_rest(void **state)
+{
+    (void)state;
+    add_standby();
+    applied(&own, create_index("n"));
+    later(&other);
+    applied(&other, create_index("m")); /* its name is not free until the old one is dropped */
+    applied(&other, place_hold("p/1/"));
+    CHANGES changes = later_changes();
+    Strongroom__V1__PolicySetting setting = STRONGROOM__V1__POLICY_SETTING__INIT;
+    Strongroom__ControlPolicy invalid = STRONGROOM__CONTROL_POLICY__INIT;
+    invalid.settings = (Strongroom__V1__PolicySetting *[]){&setting};
+    invalid.n_settings = 1;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(POLICY, policy, &invalid);
+    sr_control_list_value(&value, &changes.rows);
+    assert_int_equal(promote_with(&changes), SR_API_NONE);
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->n_holds, 1);
+    assert_int_equal(policy->version, 1);
+    assert_int_equal(omitted_changes(), 2);
+}
+
+static void a_malformed_row_does_not_stop_a_promotion(void **state)
+{
+    (void)state;
+    add_standby();
+    applied(&other, place_hold("p/1/"));
+    CHANGES changes = later_changes();
+    changes.rows.size--;
+    assert_int_equal(promote_with(&changes), SR_API_MEMBER_INVALID);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_both, close_both)
 
 int main(void)
@@ -648,6 +765,10 @@ int main(void)
         TEST(a_later_request_replaces_a_canceled_one),
         TEST(subject_keys_that_are_later_than_a_row_override_it),
         TEST(a_row_with_the_value_of_another_name_is_rejected),
+        TEST(a_promotion_installs_rows_only_in_its_own_entry),
+        TEST(a_promotion_erases_below_a_pattern_that_its_source_lacks),
+        TEST(a_promotion_omits_what_the_state_cannot_take_and_installs_the_rest),
+        TEST(a_malformed_row_does_not_stop_a_promotion),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

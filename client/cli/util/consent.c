@@ -2,7 +2,7 @@
  *
  * Prints the losses of a takeover, and compares their digest with --accept.
  */
-#include "client/cli/offline/consent.h"
+#include "client/cli/util/consent.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -32,6 +32,17 @@ void losses_add(struct losses *losses, const char *detail, const char *format, .
     progress_clear();
     output_result(json, "  LOSS         %s%s%s\n", text, detail != NULL ? "\n               " : "",
                   detail != NULL ? detail : "");
+}
+
+bool losses_include(const struct losses *losses, const char *text)
+{
+    const char *at = (const char *)losses->texts.data;
+    for (size_t i = 0; i < losses->count; i++, at += strlen(at) + 1) {
+        if (strcmp(at, text) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool agrees_on_terminal(void)

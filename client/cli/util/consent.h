@@ -5,11 +5,15 @@
  * A flag such as --force would also cover a loss that the operator has never seen, and it stays in
  * scripts. So the consent is the digest of the list: another loss needs another consent.
  */
-#ifndef SR_CLIENT_CLI_OFFLINE_CONSENT_H
-#define SR_CLIENT_CLI_OFFLINE_CONSENT_H
+#ifndef SR_CLIENT_CLI_UTIL_CONSENT_H
+#define SR_CLIENT_CLI_UTIL_CONSENT_H
 
 #include "base/buf.h"
 #include "base/err.h"
+
+#define ACCEPT_OPTION                                                                              \
+    OPTION("--accept DIGEST", "accept the losses that an earlier run has printed with this "       \
+                              "digest")
 
 /* Zero it first, and close it. */
 struct losses {
@@ -21,6 +25,7 @@ struct losses {
  * the command is repeated. @detail, which may be NULL, is only printed. */
 void losses_add(struct losses *losses, const char *detail, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+bool losses_include(const struct losses *losses, const char *text);
 /* Succeeds if there is no loss, if @accepted is the digest of the list, or if the operator agrees
  * on the terminal. @accepted may be NULL. SR_REJECTED names the option that accepts the list. */
 int losses_get_consent(const struct losses *losses, const char *accepted, struct sr_err *err);

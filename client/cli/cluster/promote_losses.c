@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Gets the losses of a promotion from its source, and compares them with the result.
+ */
+#include "client/cli/cluster/promote_losses.h"
+
+#include <inttypes.h>
+
+/* libstrongroom would drop the connection to a node without a leader after five seconds. */
+#define READ_TIMEOUT_MS 2500
+
+const Strongroom__V1__FailoverReadResponse *promote_read_backups(struct survey_peer *source,
+                                                                 uint64_t run_id)
+{
+    Strongroom__V1__FailoverReadRequest request = STRONGROOM__V1__FAILOVER_READ_REQUEST__INIT;
+    request.run_id = run_id;
+    source->remote.timeout_ms = READ_TIMEOUT_MS;
+    return (const Strongroom__V1__FailoverReadResponse *)sr_remote_call(
+        &source->remote, "/strongroom.v1.Failover/ReadBackups", REMOTE_IDEMPOTENT, &request.base,
+        &strongroom__v1__failover_read_response__descriptor, NULL, &source->err);
+}
+
+int promote_get_consent(struct losses *losses, const Strongroom__V1__FailoverReadResponse *response,
+                        const char *accepted, struct sr_err *err)
+{
+    losses_close(losses);
+    *losses = (struct losses){0};
+    for (size_t i = 0; i < response->n_losses; i++) {
+        const Strongroom__V1__FailoverLoss *loss = response->losses[i];
+        losses_add(losses, loss->detail, "%s", loss->text);
+    }
+    return losses_get_consent(losses, accepted, err);
+}
+
+bool promote_warn_of_further_losses(const Strongroom__PromotionMerge *merge,
+                                    const struct losses *accepted)
+{
+    if (merge == NULL) {
+        return false;
+    }
+    bool has_further = merge->omitted > 0;
+    for (size_t i = 0; i < merge->n_losses; i++) {
+        if (!losses_include(accepted, merge->losses[i])) {
+            output_warning("%s", merge->losses[i]);
+            has_further = true;
+        }
+    }
+    if (merge->omitted > 0) {
+        output_warning("%" PRIu64 " later changes from the backups had no effect: see `strongroom "
+                       "audit search --operation restore.merge`",
+                       merge->omitted);
+    }
+    return has_further;
+}

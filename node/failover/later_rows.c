@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Starts a reader for each target of a policy, merges their rows, and repeats that for a later
+ * policy among them. Then it keeps the rows that are newer than the store's.
+ */
+#include "node/failover/later_rows.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "node/config/backup.h"
+#include "node/failover/target_reader.h"
+#include "proto/generation.h"
+#include "proto/lineage.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/control/values.h"
+#include "storage/state/policy/policy_state.h"
+
+#define POLICIES_MAX (1 + SR_LATER_POLICIES_MAX)
+#define MISSING      "users, the policy, holds, and erasures"
+
+struct search {
+    const struct sr_later_rows_options *options;
+    struct sr_standby_state standby;
+    struct sr_policy policies[POLICIES_MAX + 1]; /* the readers borrow from them */
+    struct sr_target_reader readers[POLICIES_MAX * SR_BACKUP_TARGETS_MAX];
+    size_t reader_count;
+    struct sr_buf rows; /* a merged list */
+    struct sr_later_rows *result;
+};
+
+static void search_free(struct search *search)
+{
+    for (size_t i = 0; i < POLICIES_MAX + 1; i++) {
+        sr_policy_close(&search->policies[i]);
+    }
+    sr_buf_wipe(&search->rows);
+    sr_free(search);
+}
+SR_DEFINE_AUTO_PTR(search_free, struct search *);
+
+/* ---- Losses ---- */
+
+/* @url may be empty. */
+static void add_loss(struct sr_later_rows *later, const char *url, const char *text,
+                     const char *detail)
+{
+    sr_check(later->loss_count < SR_PROMOTION_LOSSES_MAX);
+    struct sr_later_loss *loss = &later->losses[later->loss_count++];
+    (void)snprintf(loss->text, sizeof(loss->text), "%.300s%s", url, text);
+    (void)snprintf(loss->detail, sizeof(loss->detail), "%s", detail);
+}
+
+static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_reader *reader)
+{
+    const char *url = reader->settings.url;
+    switch (reader->result) {
+    case SR_READER_COMPLETE:
+        break;
+    case SR_READER_UNREACHABLE:
+        add_loss(later, url,
+                 " cannot be read: any later changes of " MISSING " there are not included, and a "
+                 "takeover that is announced there stops the new cluster later",
+                 reader->err.text);
+        break;
+    case SR_READER_EMPTY:
+        add_loss(later, url, " has none of the backups that the cluster has stored there",
+                 "check its mount, or its endpoint");
+        break;
+    case SR_READER_INCOMPLETE:
+        add_loss(later, url,
+                 " has later backups that cannot be read: their changes of " MISSING
+                 " are not included",
+                 reader->err.text);
+        break;
+    }
+}
+
+/* A part of the rows could have a grant without the revocation that followed it. */
+static void limit_size(struct sr_later_rows *later)
+{
+    const struct sr_control_changes *changes = &later->changes;
+    if (changes->rows.size + changes->replaced.size + changes->erased_subjects.size >
+        SR_PROMOTION_ROWS_BYTES_MAX) {
+        sr_control_changes_close(&later->changes);
+        add_loss(later, "",
+                 "the backups have too many later changes of " MISSING
+                 " for a promotion: none is included",
+                 "restore from the backups, which also have later records");
+    }
+}
+
+/* ---- Targets ---- */
+
+static bool has_reader(const struct search *search, const struct sr_target_config *settings)
+{
+    for (size_t i = 0; i < search->reader_count; i++) {
+        if (sr_target_same_location(&search->readers[i].settings, settings)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A row that apply would reject must not cost the rows of the other targets. */
+static void take_rows(struct search *search, struct sr_target_reader *reader)
+{
+    struct sr_err err = {0};
+    if (sr_control_rows_check(sr_buf_bytes(&reader->rows), &err) == SR_OK) {
+        sr_buf_append(&search->rows, reader->rows.data, reader->rows.size);
+        sr_control_merge(&search->rows);
+    } else {
+        reader->result = SR_READER_INCOMPLETE;
+        reader->err = err;
+    }
+    sr_buf_wipe(&reader->rows);
+    add_reader_loss(search->result, reader);
+}
+
+/* Reads the targets of @policy that have not been read. @is_own: it is the standby's. */
+static void read_targets(struct search *search, const struct sr_policy *policy, bool is_own)
+{
+    const struct sr_config *config = search->options->config;
+    SR_AUTO_PTR(sr_free)
+    struct sr_config_backup *backup = sr_config_backup_with_access(
+        policy->backup, config->target_access, config->target_access_count);
+    size_t first = search->reader_count;
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        struct sr_target_config settings = sr_config_target_of(backup, &backup->targets[i]);
+        if (!has_reader(search, &settings)) {
+            struct sr_target_reader *reader = &search->readers[search->reader_count++];
+            reader->standby = &search->standby;
+            reader->settings = settings;
+            reader->name = is_own ? backup->targets[i].name : NULL;
+            sr_target_reader_start(reader);
+        }
+    }
+    for (size_t i = first; i < search->reader_count; i++) {
+        sr_target_reader_finish(&search->readers[i], search->options->stopping);
+        take_rows(search, &search->readers[i]);
+    }
+}
+
+/* A policy with a higher stamp than @known may be later than the standby's, which is the first. */
+static void follow_policies(struct search *search, struct sr_control_stamp known)
+{
+    for (size_t i = 0; i < POLICIES_MAX; i++) {
+        read_targets(search, &search->policies[i], i == 0);
+        if (!sr_control_later_policy(sr_buf_bytes(&search->rows), &known,
+                                     &search->policies[i + 1])) {
+            return;
+        }
+    }
+    add_loss(search->result, "", "the backups have moved too often: there may be later targets",
+             "restore from the last target");
+}
+
+/* ---- The standby ---- */
+
+/* Sets the clusters and the indexes of search->standby. Returns the stamp of its last committed
+ * entry. */
+static struct sr_control_stamp find_position(struct search *search)
+{
+    const struct sr_later_rows_options *options = search->options;
+    const Strongroom__Lineage *lineage = options->dir->lineage->lineage;
+    struct sr_standby_state *standby = &search->standby;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(options->store);
+    Strongroom__Generation generation =
+        sr_generation_of(membership, membership->lineage, options->dir->cluster_id);
+    standby->cluster_id = generation.cluster_id;
+    standby->committed_index = options->committed_index;
+    standby->applied_index = sr_store_applied_index(options->store);
+    for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
+        if (lineage->promotions[i]->term > sr_lineage_term(membership->lineage)) {
+            standby->later_clusters[standby->later_count++] = lineage->promotions[i]->cluster_id;
+        }
+    }
+    return (struct sr_control_stamp){generation.number, generation.start_ms, generation.cluster_id,
+                                     options->committed_index};
+}
+
+int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_later_rows **ret,
+                       struct sr_err *err)
+{
+    struct sr_store *store = options->store;
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(store);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    SR_AUTO_PTR(search_free) struct search *search = sr_zalloc(sizeof(*search));
+    *ret = search->result = sr_zalloc(sizeof(**ret));
+    search->options = options;
+    SR_TRY(sr_policy_unpack(policy->settings, policy->n_settings, &search->policies[0], err));
+    SR_TRY(catalog->epoch > 0 ? sr_store_backup_secret(store, &secret, err) : SR_OK);
+    search->standby.catalog = catalog;
+    search->standby.secret = secret;
+    follow_policies(search, find_position(search));
+    SR_TRY(sr_control_changes_select(store, sr_buf_bytes(&search->rows), &(*ret)->changes, err));
+    limit_size(*ret);
+    return SR_OK;
+}
+
+int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *store,
+                              struct sr_err *err)
+{
+    if (later->changes.count > 0) {
+        SR_TRY(sr_control_changes_find_erased(store, &later->changes, err));
+        limit_size(later);
+    }
+    return SR_OK;
+}
+
+void sr_later_rows_free(struct sr_later_rows *later)
+{
+    if (later != NULL) {
+        sr_control_changes_close(&later->changes);
+        sr_free(later);
+    }
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists the newest backups at a target, fetches their rows if necessary, and cancels a target that
+ * misses its deadline.
+ */
+#include "node/failover/target_reader.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/thread.h"
+#include "storage/state/backup/backups.h"
+
+/* A target that was lost with its region never responds. One that does gets more time. */
+#define LIST_TIMEOUT_MS  5000
+#define TOTAL_TIMEOUT_MS 30000
+#define POLL_MS          5
+
+/* ---- The newest names ---- */
+
+/* What a listing shows of the manifests of one kind. */
+struct listing {
+    uint64_t known_sequence; /* the last that the catalog has */
+    size_t count;
+    bool has_later;
+};
+
+static int note_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    (void)err;
+    struct listing *listing = arg;
+    struct sr_object_parts parts;
+    if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
+        listing->count++;
+        listing->has_later |= parts.sequence > listing->known_sequence;
+    }
+    return SR_OK;
+}
+
+static const Strongroom__BackupChain *chain_of(const struct sr_target_reader *reader,
+                                               enum sr_archive_kind kind)
+{
+    static const Strongroom__BackupChain none = STRONGROOM__BACKUP_CHAIN__INIT;
+    const Strongroom__BackupChain *chain =
+        reader->name != NULL ? sr_backup_chain(reader->standby->catalog, reader->name, kind) : NULL;
+    return chain != NULL ? chain : &none;
+}
+
+/* Returns the ID under which the standby's cluster stores its backups. */
+static uint64_t prefix_id_of(const struct sr_target_reader *reader)
+{
+    uint64_t id = chain_of(reader, SR_ARCHIVE_FULL)->prefix_id;
+    return id != 0 ? id : reader->standby->cluster_id;
+}
+
+/* Two blocks of incremental backups are enough. Retention deletes the next ones only after a later
+ * full backup. */
+static int list_newest(const struct sr_target_reader *reader, struct listing *full,
+                       struct listing *incremental, struct sr_err *err)
+{
+    struct sr_target *target = reader->connections[0];
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(prefix_id_of(reader), SR_ARCHIVE_FULL, prefix);
+    SR_TRY(sr_target_list(target, prefix, note_name, full, err));
+    for (uint64_t i = 0; i < 2; i++) {
+        sr_object_block_prefix(prefix_id_of(reader),
+                               incremental->known_sequence / SR_BLOCK_SEQUENCES + i, prefix);
+        SR_TRY(sr_target_list(target, prefix, note_name, incremental, err));
+    }
+    return SR_OK;
+}
+
+/* ---- Rows ---- */
+
+/* Only the current signing key and its successors count, because a removed member has the retired
+ * ones. Keeps the first failure. */
+static void fetch(struct sr_target_reader *reader, uint64_t cluster_id, uint64_t skipped_index,
+                  uint64_t reached_index)
+{
+    const struct sr_backup_secret *secret = reader->standby->secret;
+    struct sr_control_source source = {.targets = {reader->connections, SR_READER_CONNECTIONS},
+                                       .cluster_id = cluster_id,
+                                       .signers = {secret != NULL ? secret->public_key : NULL},
+                                       .keyrings = &(struct sr_archive_keyring){.secret = secret},
+                                       .keyring_count = secret != NULL,
+                                       .skipped_index = skipped_index,
+                                       .reached_index = reached_index};
+    struct sr_err err = {0};
+    if (sr_control_fetch(&source, &reader->rows, &err) != SR_OK &&
+        reader->result == SR_READER_COMPLETE) {
+        reader->result = SR_READER_INCOMPLETE;
+        reader->err = err;
+    }
+}
+
+static void read_target(struct sr_target_reader *reader)
+{
+    const struct sr_standby_state *standby = reader->standby;
+    struct listing full = {.known_sequence = chain_of(reader, SR_ARCHIVE_FULL)->last_sequence};
+    struct listing incremental = {.known_sequence =
+                                      chain_of(reader, SR_ARCHIVE_INCREMENTAL)->last_sequence};
+    if (list_newest(reader, &full, &incremental, &reader->err) != SR_OK) {
+        reader->result = SR_READER_UNREACHABLE;
+        return;
+    }
+    reader->is_listed = true;
+    if (full.has_later || incremental.has_later) {
+        fetch(reader, prefix_id_of(reader), standby->committed_index, standby->applied_index);
+    } else if (full.count == 0 && full.known_sequence != 0) {
+        reader->result = SR_READER_EMPTY;
+    }
+    for (size_t i = 0; i < standby->later_count; i++) {
+        fetch(reader, standby->later_clusters[i], 0, 0);
+    }
+}
+
+/* ---- The thread ---- */
+
+static void *run(void *arg)
+{
+    struct sr_target_reader *reader = arg;
+    read_target(reader);
+    reader->is_done = true;
+    return NULL;
+}
+
+void sr_target_reader_start(struct sr_target_reader *reader)
+{
+    reader->started_ms = sr_clock_monotonic_ms();
+    for (size_t i = 0; i < SR_READER_CONNECTIONS; i++) {
+        if (sr_takeover_open_target(reader->settings, &reader->connections[i], &reader->err) !=
+            SR_OK) {
+            reader->result = SR_READER_UNREACHABLE;
+            return;
+        }
+    }
+    sr_check(sr_thread_start(&reader->thread, "sr-promotion", run, reader) == 0);
+    reader->has_thread = true;
+}
+
+static uint64_t timeout_ms(const struct sr_target_reader *reader)
+{
+    return reader->is_listed ? TOTAL_TIMEOUT_MS : LIST_TIMEOUT_MS;
+}
+
+static void join(struct sr_target_reader *reader, const atomic_bool *stopping)
+{
+    while (!reader->is_done && sr_clock_monotonic_ms() < reader->started_ms + timeout_ms(reader) &&
+           sr_clock_sleep(POLL_MS, stopping)) {
+    }
+    bool is_late = !reader->is_done;
+    for (size_t i = 0; i < SR_READER_CONNECTIONS; i++) {
+        sr_target_cancel(reader->connections[i]);
+    }
+    pthread_join(reader->thread, NULL);
+    if (is_late && reader->err.status == SR_CLOSED) {
+        (void)sr_err_set(&reader->err, SR_TIMEOUT, "timed out after %u s",
+                         (unsigned)(timeout_ms(reader) / 1000));
+    }
+}
+
+void sr_target_reader_finish(struct sr_target_reader *reader, const atomic_bool *stopping)
+{
+    if (reader->has_thread) {
+        join(reader, stopping);
+    }
+    for (size_t i = 0; i < SR_READER_CONNECTIONS; i++) {
+        sr_target_close(reader->connections[i]);
+    }
+}

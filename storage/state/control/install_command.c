@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Prepares the command ControlInstall on the source of a promotion, and applies it on every member:
+ *
+ *    check ──► audit ──► users and the policy ──► its effects ──► subjects and indexes ──► result
+ */
+#include "storage/state/control/install_command.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "proto/lineage.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/auth/users_state.h"
+#include "storage/state/cluster/membership.h"
+#include "storage/state/control/install_internal.h"
+#include "storage/state/policy/policy_effects.h"
+
+#define OPERATION "restore.merge"
+
+int sr_control_rows_check(struct sr_bytes rows, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    struct sr_control_row row;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    while (sr_control_row_read(&reader, &row)) {
+        Strongroom__ControlValue *value = NULL;
+        if (protobuf_c_message_descriptor_get_field(&strongroom__control_value__descriptor,
+                                                    row.id[0]) == NULL) {
+            return sr_err_set(err, SR_FORMAT, "this version does not know control rows of kind %u",
+                              row.id[0]);
+        }
+        sr_arena_reset(&arena);
+        SR_TRY(row.value.size > 0 ? sr_control_value_unpack(&row, &arena, &value, err) : SR_OK);
+    }
+    return reader.failed ? sr_err_set(err, SR_CORRUPT, "truncated control row") : SR_OK;
+}
+
+/* ---- The source ---- */
+
+int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
+                              struct sr_control_changes *ret, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
+    SR_TRY(sr_control_install_open(store, rows, NULL, &install, err));
+    for (size_t i = 0; i < install->newer.count; i++) {
+        const struct sr_control_row *row = &install->newer.rows[i];
+        const struct sr_control_row *own = sr_control_index_find(&install->own, row->id);
+        sr_control_row_pack(row, &ret->rows);
+        if (own != NULL) {
+            sr_control_row_pack(own, &ret->replaced);
+        }
+    }
+    ret->count = install->newer.count;
+    return SR_OK;
+}
+
+/* Returns an install of @rows, which needs no rows from the disk. The state has all that the steps
+ * need of its own rows, except the stamps. Those only matter in comparison with @rows, which are
+ * newer, so the lowest stamp will do. */
+static struct sr_control_install *install_of(struct sr_store *store, struct sr_bytes rows,
+                                             struct sr_bytes replaced)
+{
+    static const Strongroom__V1__PolicyState no_policy = STRONGROOM__V1__POLICY_STATE__INIT;
+    static const Strongroom__AuthState no_users = STRONGROOM__AUTH_STATE__INIT;
+    struct sr_control_install *install = sr_zalloc(sizeof(*install));
+    struct sr_buf *own = &install->own_list;
+    SR_SHARED const Strongroom__V1__PolicyState *policy =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    (void)sr_apply_context_of(store);
+    install->store = store;
+    sr_arena_init(&install->arena, SR_APPLY_UNPACK_BYTES_MAX);
+    sr_control_list_users(&no_users, sr_users_state_copy(store, &install->arena), own, own);
+    sr_control_list_policy(&no_policy, policy, own, own);
+    sr_buf_append(own, replaced.data, replaced.size);
+    sr_buf_append(&install->newer_list, rows.data, rows.size);
+    sr_control_merge(own);
+    sr_control_merge(&install->newer_list);
+    sr_control_install_index(install);
+    return install;
+}
+
+int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_changes *changes,
+                                   struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_control_install_close)
+    struct sr_control_install *install =
+        install_of(store, sr_buf_bytes(&changes->rows), sr_buf_bytes(&changes->replaced));
+    return sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects,
+                                  err);
+}
+
+void sr_control_changes_close(struct sr_control_changes *changes)
+{
+    sr_buf_wipe(&changes->rows);
+    sr_buf_wipe(&changes->replaced);
+    sr_buf_wipe(&changes->erased_subjects);
+    *changes = (struct sr_control_changes){0};
+}
+
+/* ---- Apply ---- */
+
+/* Any voter can propose a command. In another entry, this one would bypass every permission and
+ * every grace period. */
+static bool follows_promotion(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    const Strongroom__Promotion *promotion = sr_lineage_last(membership->lineage);
+    return promotion != NULL && promotion->last_index == store->apply.applied_index &&
+           promotion->term == store->apply.term && membership->merge == NULL;
+}
+
+/* SR_FORMAT must stop this node, because a member of a later version applies those rows. */
+static int check(struct sr_store *store, const Strongroom__ControlInstall *request,
+                 enum sr_api_error *ret_error, struct sr_err *err)
+{
+    bool is_valid = follows_promotion(store) && request->random.len == SR_KEY_BYTES &&
+                    request->n_losses <= SR_PROMOTION_LOSSES_MAX;
+    for (size_t i = 0; is_valid && i < request->n_losses; i++) {
+        is_valid = strlen(request->losses[i]) < SR_ERR_TEXT_MAX;
+    }
+    int status = is_valid ? sr_control_rows_check(sr_bytes_from(request->rows), err) : SR_CORRUPT;
+    if (status == SR_OK) {
+        status = sr_control_rows_check(sr_bytes_from(request->replaced), err);
+    }
+    *ret_error = status == SR_OK ? SR_API_NONE : SR_API_MEMBER_INVALID;
+    return status == SR_FORMAT ? status : SR_OK;
+}
+
+static bool is_audited(const struct sr_store *store)
+{
+    const struct sr_system_record *audit = store->system_records[SR_SYSTEM_AUDIT];
+    return audit != NULL && audit->cached[SR_AUDIT_ENABLED] != 0;
+}
+
+/* These entries come first, because the rows can enable authentication (decision 0132). */
+static int audit_start(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
+    sr_audit_detail(&description, "rows", "%zu", install->newer.count);
+    sr_audit_detail(&description, "was_authenticated", "%d", sr_users_auth_enabled(install->store));
+    SR_TRY(sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 (struct sr_bytes){0}, err));
+    for (size_t i = 0; i < install->command->n_losses; i++) {
+        sr_audit_description_clear(&description);
+        sr_audit_detail_text(&description, "loss", install->command->losses[i]);
+        SR_TRY(sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                     (struct sr_bytes){0}, err));
+    }
+    return SR_OK;
+}
+
+/* A promoted cluster keeps its state, so its leader does not apply the policy again, as the first
+ * leader of a restored one does. @before is the state that the install has replaced. */
+static int apply_policy_effects(struct sr_control_install *install, struct sr_change *change,
+                                Strongroom__Command command,
+                                const Strongroom__V1__PolicyState *before, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *after =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    if (after->version == before->version) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_policy_close) struct sr_policy from = {0};
+    SR_TRY(sr_policy_unpack(before->settings, before->n_settings, &from, err));
+    uint8_t random[3][SR_KEY_BYTES];
+    _Static_assert(sizeof(random) >= SR_POLICY_RANDOM_BYTES, "enough for a PolicyChange");
+    SR_AUTO_WIPE(random);
+    for (size_t i = 0; i < sizeof(random) / sizeof(random[0]); i++) {
+        sr_control_install_random(install, random[i]);
+    }
+    Strongroom__V1__PolicyChange policy = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    policy.random = (ProtobufCBinaryData){SR_POLICY_RANDOM_BYTES, (uint8_t *)random};
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
+    command.policy = &policy;
+    return sr_policy_apply_effects(change, &command, &from, sr_policy_current(install->store), err);
+}
+
+/* The command that promotes gets the result from the status of the leader. */
+static int record_result(const struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_store *store = install->store;
+    SR_SHARED const Strongroom__Membership *before =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    Strongroom__PromotionMerge merge = STRONGROOM__PROMOTION_MERGE__INIT;
+    merge.rows = install->newer.count;
+    merge.omitted = install->omitted + install->held_erasures + install->conflicting_erasures;
+    merge.losses = install->command->losses;
+    merge.n_losses = install->command->n_losses;
+    Strongroom__Membership next = *before;
+    next.epoch++;
+    next.merge = &merge;
+    return sr_membership_install(store, store->apply_context->hash,
+                                 sr_message_append(&packed, &next.base), err);
+}
+
+static int run_steps(struct sr_change *change, const Strongroom__Command *command,
+                     struct sr_err *err)
+{
+    struct sr_store *store = change->store;
+    const Strongroom__ControlInstall *request = command->control_install;
+    struct sr_audit_origin origin = {.operation = is_audited(store) ? OPERATION : NULL,
+                                     .time_ms = command->wall_ms};
+    (void)snprintf(origin.actor, sizeof(origin.actor), "%s", command->actor);
+    SR_SHARED const Strongroom__V1__PolicyState *before =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    SR_AUTO_PTR(sr_control_install_close)
+    struct sr_control_install *install =
+        install_of(store, sr_bytes_from(request->rows), sr_bytes_from(request->replaced));
+    install->origin = &origin;
+    install->command = request;
+    memcpy(install->seed, request->random.data, sizeof(install->seed));
+    SR_TRY(audit_start(install, err));
+    SR_TRY(sr_control_install_rules(install, store, err));
+    SR_TRY(apply_policy_effects(install, change, *command, before, err));
+    if (is_audited(store)) { /* the later policy may have enabled that */
+        origin.operation = OPERATION;
+    }
+    SR_TRY(sr_control_install_finish(install, store, (struct sr_keys_point){0},
+                                     &(struct sr_control_installed){0}, err));
+    return record_result(install, err);
+}
+
+int sr_control_install_apply(struct sr_change *change, const Strongroom__Command *command,
+                             enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_apply_context *context = change->store->apply_context;
+    SR_TRY(check(change->store, command->control_install, ret_error, err));
+    if (*ret_error != SR_API_NONE) {
+        /* Without a name, the entry would describe the command, which has password hashes. */
+        sr_buf_append_text(&context->audit.description.operation, OPERATION);
+        return SR_OK;
+    }
+    const char *author = context->author;
+    int status = run_steps(change, command, err);
+    context->author = author; /* the steps have pointed it into their own stack */
+    context->audit.skip_entry = true;
+    return status;
+}

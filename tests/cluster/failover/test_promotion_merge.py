@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a promotion has the users, holds, and erasures that only the backups have, or lists them as losses
+(decision 0203)."""
+
+import json
+import shutil
+
+import pytest
+
+from harness import failover
+from harness.audit import cluster as audited
+from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import UNREADABLE_BACKUPS, digest_of, losses, wait_announced
+from harness.cluster import wait_for
+from harness.command import cli_json
+from harness.consistency import checks
+from harness.erasure.cluster import PATTERN, status
+
+NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
+UNREACHABLE = "cannot be read: any later changes"
+
+
+@pytest.fixture
+def site(tmp_path, request):
+    """One voter and some standbys, with subjects, the default grace period, and the administrators app and root."""
+    made = Site(tmp_path, standbys=getattr(request, "param", 1))
+    nodes = list(made.nodes)
+    for node in nodes:
+        node.subjects, node.grace_period_ms, node.administrators = [PATTERN], None, ["root", "app"]
+        node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "1s"}
+    made.cluster.pki.client("root")
+    made.standbys = nodes[1:]
+    yield made
+    made.cluster.nodes = nodes
+    made.close()
+
+
+def stop_standbys(site):
+    """They miss all later changes, and commands go to the voter."""
+    index = failover.step(site.first, "Status").applied_index
+    for node in site.standbys:
+        wait_for(lambda node=node: failover.step(node, "Status").applied_index >= index, f"{node.name} to catch up")
+        assert node.stop() == 0
+    site.cluster.nodes = [site.first]
+
+
+def start_standbys(site):
+    """After the voter is lost. Commands then go to them."""
+    site.cluster.nodes = site.standbys
+    for node in site.standbys:
+        node.start()
+    failover.wait_leaderless(site.standbys)
+    wait_for(lambda: "running cluster" not in (dry_run(site)["obstacle"] or ""), "the last heartbeat to time out")
+
+
+def promote(site, *options):
+    return site.cluster.strongroom("cluster", "promote", *options, client="failover", check=False)
+
+
+def dry_run(site):
+    return failover.promote(site.cluster, "--dry-run")
+
+
+def compare_members(cluster):
+    """A check that fails raises an alarm, which stops writes. The first that passes may have begun earlier."""
+    passed = checks(cluster)
+    wait_for(lambda: checks(cluster) >= passed + 2, "two consistency checks")
+    cluster.put("bed/7", "taken")
+
+
+def merge_entries(cluster):
+    return [entry["detail"] for entry in audited.search(cluster) if entry["operation"] == "restore.merge"]
+
+
+@pytest.mark.parametrize("site", [2], indirect=True)
+def test_every_member_has_the_changes_that_were_backed_up_later(site):
+    cluster = site.cluster
+    audited.configure(site.nodes)
+    site.run()
+    run(cluster, "user add leaver --no-password", "user add stayer --no-password", *(f"put person/{i}/notes {NOTES}" for i in range(1, 6)))
+    before = cluster.revision()
+    hide(cluster, 3)
+    hide(cluster, 4)
+    stop_standbys(site)
+
+    run(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
+        "index create ward --keys person/*/notes --field ward")
+    hide(cluster, 1)
+    erase(cluster, 2)
+    back_up_changes(cluster)
+    old = site.first.stored_cluster_id()
+    site.first.kill()
+    start_standbys(site)
+    assert dry_run(site).items() >= {"merged": 8, "losses": []}.items()
+    assert failover.promote(cluster)["merged"] == 8
+
+    def assert_has_the_changes(new):
+        assert (users(new), holds(new), hidden(new), new.get("mark")) == (["stayer"], ["person/4/"], [1], "")
+        assert readable(new) == readable(new, revision=before) == [3, 4, 5]
+        wait_for(lambda: cli_json(new, "index", "list")[0]["state"] == "ready", "the index")
+        assert sorted(one["key"] for one in cli_json(new, "find", "ward", "east")) == [f"person/{i}/notes" for i in (3, 4, 5)]
+        audited.verify(new)
+
+    assert_has_the_changes(cluster)
+    assert sum(old in detail for detail in merge_entries(cluster)) == 8
+    compare_members(cluster)
+
+    # Each member applies the entry again, or has flushed it.
+    failover.lose(site.standbys)
+    cluster.start()
+    assert_has_the_changes(cluster)
+    compare_members(cluster)
+
+    site.back_up(cluster)
+    wait_announced(site.target, f"{site.standbys[0].status().header.cluster_id:016x}")
+    failover.lose(site.standbys)
+    assert_has_the_changes(site.restored())
+
+
+def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
+    cluster = site.cluster
+    site.run()
+    run(cluster, "user add leaver --no-password", "put staff/1/notes a")
+    stop_standbys(site)
+    site.add_target("second")
+    cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"], "audit.enabled": True, "backup.targets": site.first.backup["targets"]})
+    back_up_changes(cluster)
+    with unreachable(site.target):
+        run(cluster, "user delete leaver")
+        # These take effect, and then fail because one target is missing.
+        run(cluster, "erase staff/1/ --reason request --yes --wait 0", check=False)
+        run(cluster, "erase staff/1/ --confirm --reason checked --yes --wait 0", client="root", check=False)
+        assert not status(site.first).hidden and cluster.get("staff/1/notes") == ""
+        back_up_changes(cluster, slice(1, None))
+        site.first.kill()
+    start_standbys(site)
+    failover.promote(cluster)
+    assert (users(cluster), cluster.get("staff/1/notes")) == ([], "")
+    assert any("sets=erasure" in detail for detail in merge_entries(cluster))
+
+
+def test_a_target_that_cannot_be_read_needs_consent(site):
+    cluster = site.cluster
+    audited.configure(site.nodes)
+    site.run()
+    stop_standbys(site)
+    site.first.kill()
+    start_standbys(site)
+    with unreachable(site.target):
+        assert [UNREACHABLE in loss["text"] for loss in dry_run(site)["losses"]] == [True]
+        assert "need your consent" in promote(site, "--dry-run").stdout
+        rejected = promote(site)
+        assert not failover.step(site.standbys[0], "Status").detached
+        assert "are not those" in promote(site, "--accept", "0" * 12).stderr
+
+        site.target.mkdir()  # as if it were not mounted, which is another loss
+        assert "has none of the backups" in losses(promote(site))[0]
+        site.target.rmdir()
+
+        done = promote(site, "--accept", digest_of(rejected, UNREACHABLE))
+        assert done.returncode == 0, done.stderr
+    assert any(UNREACHABLE in detail for detail in merge_entries(cluster))
+
+
+def test_a_corrupt_later_backup_is_a_loss_and_the_others_are_merged(site):
+    cluster = site.cluster
+    site.run()
+    stop_standbys(site)
+    run(cluster, "hold place person/1/ --reason case")
+    back_up_changes(cluster)
+    earlier = set(site.target.glob("*/incremental/*.sra"))
+    run(cluster, "hold place person/2/ --reason case")
+    back_up_changes(cluster)
+    site.first.kill()
+    start_standbys(site)
+    for archive in set(site.target.glob("*/incremental/*.sra")) - earlier:
+        archive.unlink()
+    done = promote(site, "--accept", digest_of(promote(site), UNREADABLE_BACKUPS))
+    assert done.returncode == 0 and holds(cluster) == ["person/1/"], done.stderr
+
+
+def test_a_loss_after_the_consent_is_reported(site):
+    [standby] = site.standbys
+    site.run()
+    stop_standbys(site)
+    site.first.kill()
+    start_standbys(site)
+    decision = failover.new_decision([standby])
+    failover.call(standby, "Detach", decision)
+    failover.call(standby, "Decide", decision)
+    shutil.rmtree(site.target)
+    failover.call(standby, "Promote", decision)
+    done = promote(site)
+    assert done.returncode == 0 and UNREACHABLE in done.stderr

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Changes and reads the state that a takeover must not roll back: users, holds, and erasures."""
+
+from harness.backup.site import Site
+from harness.command import cli_json
+from harness.erasure.cluster import records, status
+
+
+def run(cluster, *lines, **options):
+    for line in lines:
+        cluster.strongroom(*line.split(), **options)
+
+
+def back_up_changes(cluster, targets=slice(None)):
+    """A change of users or holds need not have a revision, but the backup of a later write includes it."""
+    cluster.put("mark", "x")
+    Site.back_up(cluster, targets)
+
+
+def hide(cluster, number):
+    run(cluster, f"erase person/{number}/ --reason request --yes")
+
+
+def erase(cluster, number):
+    """Destroys the subject's key. The erasure may then still wait for the wipe of an earlier cluster."""
+    hide(cluster, number)
+    run(cluster, f"erase person/{number}/ --confirm --reason checked --yes --wait 0", client="root", check=False)
+    assert number not in hidden(cluster) + readable(cluster)
+
+
+def users(cluster):
+    return cluster.strongroom("user", "list").stdout.split()
+
+
+def holds(cluster):
+    return [hold["subject"] for hold in cli_json(cluster, "hold", "list")]
+
+
+def hidden(cluster):
+    return sorted(int(one.subject.split(b"/")[1]) for one in status(cluster.nodes[0]).hidden)
+
+
+def readable(cluster, **options):
+    return [int(key.split(b"/")[1]) for key in records(cluster.nodes[0], **options) if key.startswith(b"person/")]
