@@ -192,7 +192,7 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
 
 /* ---- The backups ---- */
 
-static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
+static void pack_later_rows(struct sr_later_rows *later, uint64_t revocation_id, struct sr_buf *out)
 {
     Strongroom__V1__FailoverReadResponse response = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
     Strongroom__V1__FailoverLoss losses[SR_PROMOTION_LOSSES_MAX];
@@ -204,6 +204,7 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
         list[i] = &losses[i];
     }
     response.rows = later->changes.count;
+    response.revokes_caller = sr_later_rows_revoke(later, revocation_id);
     response.losses = list;
     response.n_losses = later->loss_count;
     sr_buf_clear(out);
@@ -211,7 +212,8 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
 }
 
 /* The caller holds the mutex of node->backup_read. */
-static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *err)
+static int read_backups(struct sr_node *node, uint64_t run_id, uint64_t revocation_id,
+                        struct sr_err *err)
 {
     struct sr_later_rows_options options = {.store = node->store,
                                             .dir = &node->dir,
@@ -223,17 +225,18 @@ static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *er
     if (node->stopping) { /* the losses would be false */
         return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
     }
-    pack_later_rows(later, &node->backup_read.response);
+    pack_later_rows(later, revocation_id, &node->backup_read.response);
     node->backup_read.run_id = run_id;
     return SR_OK;
 }
 
-int sr_node_read_backups(void *arg, uint64_t run_id, struct sr_buf *out, struct sr_err *err)
+int sr_node_read_backups(void *arg, uint64_t run_id, uint64_t revocation_id, struct sr_buf *out,
+                         struct sr_err *err)
 {
     struct sr_node *node = arg;
     pthread_mutex_lock(&node->backup_read.mutex);
     bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
-    int status = is_known ? SR_OK : read_backups(node, run_id, err);
+    int status = is_known ? SR_OK : read_backups(node, run_id, revocation_id, err);
     if (status == SR_OK) {
         sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
     }

@@ -65,7 +65,8 @@ static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_
                  reader->err.text);
         break;
     case SR_READER_EMPTY:
-        add_loss(later, url, " has none of the backups that the cluster has stored there",
+        add_loss(later, url,
+                 " has none of the backups of this cluster, although its policy names it",
                  "check its mount, or its endpoint");
         break;
     case SR_READER_INCOMPLETE:
@@ -168,6 +169,7 @@ static struct sr_control_stamp find_position(struct search *search)
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(options->store);
     Strongroom__Generation generation =
         sr_generation_of(membership, membership->lineage, options->dir->cluster_id);
+    standby->store_id = generation.store_id;
     standby->cluster_id = generation.cluster_id;
     standby->committed_index = options->committed_index;
     standby->applied_index = sr_store_applied_index(options->store);
@@ -208,6 +210,18 @@ int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *stor
         limit_size(later);
     }
     return SR_OK;
+}
+
+bool sr_later_rows_revoke(const struct sr_later_rows *later, uint64_t revocation_id)
+{
+    uint8_t name[8];
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_put_u64(name, revocation_id);
+    sr_control_id(SR_CONTROL_KIND(REVOCATION), (struct sr_bytes){name, sizeof(name)}, id);
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index index = sr_control_index_of(sr_buf_bytes(&later->changes.rows));
+    const struct sr_control_row *row = sr_control_index_find(&index, id);
+    return row != NULL && row->value.size > 0;
 }
 
 void sr_later_rows_free(struct sr_later_rows *later)

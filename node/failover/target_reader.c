@@ -69,6 +69,21 @@ static int list_newest(const struct sr_target_reader *reader, struct listing *fu
     return SR_OK;
 }
 
+/* For a target without a full backup. If the catalog has none either, the target may just be new,
+ * and then has an announcement. Otherwise it is another place than the one that the voters used,
+ * such as an empty mount point. */
+static int check_empty(struct sr_target_reader *reader, const struct listing *full,
+                       struct sr_err *err)
+{
+    struct sr_announced announced = {0};
+    if (full->known_sequence == 0) {
+        SR_TRY(sr_announcements_list(reader->connections[0], reader->standby->store_id, &announced,
+                                     err));
+    }
+    reader->result = announced.count > 0 ? SR_READER_COMPLETE : SR_READER_EMPTY;
+    return SR_OK;
+}
+
 /* ---- Rows ---- */
 
 /* Only the current signing key and its successors count, because a removed member has the retired
@@ -98,15 +113,14 @@ static void read_target(struct sr_target_reader *reader)
     struct listing full = {.known_sequence = chain_of(reader, SR_ARCHIVE_FULL)->last_sequence};
     struct listing incremental = {.known_sequence =
                                       chain_of(reader, SR_ARCHIVE_INCREMENTAL)->last_sequence};
-    if (list_newest(reader, &full, &incremental, &reader->err) != SR_OK) {
+    if (list_newest(reader, &full, &incremental, &reader->err) != SR_OK ||
+        (full.count == 0 && check_empty(reader, &full, &reader->err) != SR_OK)) {
         reader->result = SR_READER_UNREACHABLE;
         return;
     }
     reader->is_listed = true;
     if (full.has_later || incremental.has_later) {
         fetch(reader, prefix_id_of(reader), standby->committed_index, standby->applied_index);
-    } else if (full.count == 0 && full.known_sequence != 0) {
-        reader->result = SR_READER_EMPTY;
     }
     for (size_t i = 0; i < standby->later_count; i++) {
         fetch(reader, standby->later_clusters[i], 0, 0);

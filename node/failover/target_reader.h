@@ -21,7 +21,8 @@
 struct sr_standby_state {
     const Strongroom__BackupCatalog *catalog;
     const struct sr_backup_secret *secret; /* NULL: it has none */
-    uint64_t cluster_id;                   /* that has written the end of its log */
+    uint64_t store_id;
+    uint64_t cluster_id; /* that has written the end of its log */
     uint64_t committed_index;
     uint64_t applied_index; /* can be higher */
     /* Promoted from that cluster, although this log has none of their entries. */
@@ -40,8 +41,8 @@ struct sr_target_reader {
     enum {
         SR_READER_COMPLETE,
         SR_READER_UNREACHABLE, /* it was not even listed */
-        SR_READER_EMPTY,       /* it has none of the backups in the catalog */
-        SR_READER_INCOMPLETE   /* some later backups could not be read */
+        SR_READER_EMPTY,     /* it lacks the backups in the catalog, or has nothing of the store */
+        SR_READER_INCOMPLETE /* some later backups could not be read */
     } result;
     struct sr_err err; /* the cause, unless it is complete or empty */
 

@@ -144,6 +144,9 @@ int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t
         return output_failure(survey->remote->command, EXIT_FAILED, "see the log of that standby",
                               "%s has not read the backup targets: %s", name, peer->err.text);
     }
+    if (obstacle == NULL && loss.backups->revokes_caller) {
+        obstacle = PROMOTE_REVOKED_TEXT;
+    }
     if (obstacle == NULL && loss.backups->n_losses > 0 && !run->is_rehearsal) {
         obstacle = "its losses need your consent";
     }

@@ -23,6 +23,9 @@ const Strongroom__V1__FailoverReadResponse *promote_read_backups(struct survey_p
 int promote_get_consent(struct losses *losses, const Strongroom__V1__FailoverReadResponse *response,
                         const char *accepted, struct sr_err *err)
 {
+    if (response->revokes_caller) {
+        return sr_err_set(err, SR_REJECTED, "%s", PROMOTE_REVOKED_TEXT);
+    }
     losses_close(losses);
     *losses = (struct losses){0};
     for (size_t i = 0; i < response->n_losses; i++) {

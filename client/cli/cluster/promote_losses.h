@@ -13,12 +13,16 @@
 #include "client/cli/cluster/survey.h"
 #include "client/cli/util/consent.h"
 
+/* The new cluster would reject the command before it could report the result. */
+#define PROMOTE_REVOKED_TEXT "the backups show that this certificate has been revoked: use another"
+
 /* Asks @source what the backups have. Returns the response, which is valid until the next survey,
  * or NULL with source->err set. After a timeout, the node continues, so call again with the same
  * @run_id. */
 const Strongroom__V1__FailoverReadResponse *promote_read_backups(struct survey_peer *source,
                                                                  uint64_t run_id);
-/* Replaces @losses by those of @response, prints them, and fails as losses_get_consent. */
+/* Replaces @losses by those of @response, prints them, and fails as losses_get_consent, or
+ * with SR_REJECTED if it revokes the caller. */
 int promote_get_consent(struct losses *losses, const Strongroom__V1__FailoverReadResponse *response,
                         const char *accepted, struct sr_err *err);
 /* Warns of what @merge, which may be NULL, has missed beyond @accepted. Returns whether it has. */

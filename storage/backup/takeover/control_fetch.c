@@ -42,30 +42,66 @@ static bool is_trusted(const struct sr_control_source *source, const struct sr_p
     return false;
 }
 
-/* Keeps the first failure that matters in @failure. */
-static void read_archive(const struct sr_control_source *source, const struct sr_manifest *manifest,
+/* Returns whether the caller now has the rows of the archive. Keeps the first failure that matters
+ * in @failure. */
+static bool read_archive(const struct sr_control_source *source, const struct sr_manifest *manifest,
                          struct sr_buf *out, struct sr_err *failure)
 {
     struct sr_err err = {0};
-    if (manifest->body->control_rows > 0 && manifest->body->index > source->skipped_index &&
+    if (manifest->body->control_rows == 0 || manifest->body->index <= source->skipped_index ||
         sr_archive_read_control_rows(manifest, source->targets.list[0], source->keyrings,
-                                     source->keyring_count, out, &err) != SR_OK &&
-        manifest->body->index > source->reached_index && failure->status == SR_OK) {
+                                     source->keyring_count, out, &err) == SR_OK) {
+        return true;
+    }
+    if (manifest->body->index > source->reached_index && failure->status == SR_OK) {
         *failure = err;
+    }
+    return false;
+}
+
+/* Reads those between the base of @plan and the log index @until. Incremental backups after a gap
+ * are of no use for records, but their rows are. */
+static void read_incrementals(const struct sr_control_source *source, const struct sr_plan *plan,
+                              uint64_t until, struct sr_buf *out, struct sr_err *failure)
+{
+    for (size_t i = 0; i < plan->incremental_count; i++) {
+        uint64_t index = plan->incrementals[i]->body->index;
+        if (index > sr_plan_base(plan)->body->index && index <= until) {
+            (void)read_archive(source, plan->incrementals[i], out, failure);
+        }
     }
 }
 
-/* Incremental backups after a gap are of no use for records, but their rows are. */
+/* The newest full backup may be corrupt, or use a key that the caller lacks. Most of its rows are
+ * then still in an earlier one, and in the incremental backups between the two. */
+static void read_before_base(const struct sr_control_source *source, const struct sr_plan *plan,
+                             struct sr_buf *out, struct sr_err *failure)
+{
+    uint64_t base_index = sr_plan_base(plan)->body->index;
+    struct sr_restore_options options = {
+        .cluster_id = source->cluster_id, .signed_by = source->signed_by, .salvage = true};
+    for (size_t i = plan->full_count; options.sequence == 0 && i-- > 0;) {
+        if (plan->full[i]->body->index < base_index &&
+            read_archive(source, plan->full[i], out, failure)) {
+            options.sequence = plan->full[i]->body->sequence;
+        }
+    }
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *earlier = NULL;
+    if (options.sequence != 0 &&
+        sr_plan_create_parallel(source->targets, &options, &earlier, &(struct sr_err){0}) ==
+            SR_OK &&
+        is_trusted(source, earlier)) {
+        read_incrementals(source, earlier, base_index, out, failure);
+    }
+}
+
 static void read_plan(const struct sr_control_source *source, const struct sr_plan *plan,
                       struct sr_buf *out, struct sr_err *failure)
 {
-    const struct sr_manifest *base = sr_plan_base(plan);
-    read_archive(source, base, out, failure);
-    for (size_t i = 0; i < plan->incremental_count; i++) {
-        if (plan->incrementals[i]->body->index > base->body->index) {
-            read_archive(source, plan->incrementals[i], out, failure);
-        }
+    if (!read_archive(source, sr_plan_base(plan), out, failure)) {
+        read_before_base(source, plan, out, failure);
     }
+    read_incrementals(source, plan, UINT64_MAX, out, failure);
 }
 
 /* Whether the names at the target show a backup of the cluster, which may be unusable. */

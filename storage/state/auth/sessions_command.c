@@ -199,6 +199,50 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *recor
     return true;
 }
 
+/* ---- Merged users ---- */
+
+struct replaced_users {
+    const Strongroom__AuthState *before;
+    const Strongroom__AuthState *after;
+};
+
+/* Whether the user @name was deleted, created again, or given another password. */
+static bool has_other_login(const struct replaced_users *users, const char *name)
+{
+    bool was_found = false;
+    bool is_found = false;
+    size_t was_at = sr_users_find(users->before, name, &was_found);
+    size_t is_at = sr_users_find(users->after, name, &is_found);
+    if (!was_found || !is_found) {
+        return true;
+    }
+    const Strongroom__User *before = users->before->users[was_at];
+    const Strongroom__User *after = users->after->users[is_at];
+    return before->created_revision != after->created_revision ||
+           strcmp(before->hash, after->hash) != 0;
+}
+
+static bool is_of_other_login(const Strongroom__Session *session, const void *arg)
+{
+    return has_other_login(arg, session->user);
+}
+
+bool sr_sessions_follow(Strongroom__SessionState *record, const Strongroom__AuthState *before,
+                        const Strongroom__AuthState *after, bool ends_all)
+{
+    struct replaced_users users = {before, after};
+    bool changed = ends_all ? remove_sessions(record, is_of_user, NULL)
+                            : remove_sessions(record, is_of_other_login, &users);
+    for (size_t i = record->n_failed; i-- > 0;) {
+        if (has_other_login(&users, record->failed[i]->user)) {
+            sr_users_remove(record->failed, record->n_failed--, i);
+            changed = true;
+        }
+    }
+    record->epoch += changed;
+    return changed;
+}
+
 /* ---- Dispatch ---- */
 
 /* Returns the user whose sessions and failed logins @command clears. */

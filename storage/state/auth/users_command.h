@@ -24,6 +24,11 @@ enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__Sessio
                                       const Strongroom__AuthState *users,
                                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                                       bool *ret_changed);
+/* For a takeover that replaces the users @before by @after, without their commands: removes the
+ * sessions and the failed logins that those would have, and with @ends_all every session. Returns
+ * whether @record has changed, and then has a later epoch. */
+bool sr_sessions_follow(Strongroom__SessionState *record, const Strongroom__AuthState *before,
+                        const Strongroom__AuthState *after, bool ends_all);
 
 /* Returns the position of @name among the users or roles of @record, or where to insert it. */
 size_t sr_users_find(const Strongroom__AuthState *record, const char *name, bool *ret_found);

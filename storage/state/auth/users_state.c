@@ -113,6 +113,23 @@ int sr_users_state_install(struct sr_store *store, struct sr_statehash *hash,
     return sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err);
 }
 
+int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
+                           const Strongroom__AuthState *users, bool ends_all_sessions,
+                           struct sr_err *err)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    Strongroom__SessionState *sessions = unpack_record(
+        &arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
+    sr_check(sessions != NULL); /* validated when it was installed */
+    if (sr_sessions_follow(sessions, sr_users_state_copy(store, &arena), users,
+                           ends_all_sessions)) {
+        SR_TRY(sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
+                                        pack(&sessions->base, sessions->epoch), err));
+    }
+    return sr_users_state_install(store, hash, users, err);
+}
+
 static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct sr_arena *arena,
                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                       enum sr_api_error *ret_error, struct sr_err *err)

@@ -32,6 +32,12 @@ Strongroom__AuthState *sr_users_state_copy(const struct sr_store *store, struct 
 int sr_users_state_install(struct sr_store *store, struct sr_statehash *hash,
                            const Strongroom__AuthState *users, struct sr_err *err);
 
+/* The same for users that a takeover has merged. It also ends sessions, as sr_sessions_follow does.
+ */
+int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
+                           const Strongroom__AuthState *users, bool ends_all_sessions,
+                           struct sr_err *err);
+
 /* Apply thread: executes @command, whose timestamp is @wall_ms, as part of the current entry. Fails
  * only if the store fails. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,

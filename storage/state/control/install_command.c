@@ -137,14 +137,19 @@ static bool is_audited(const struct sr_store *store)
     return audit != NULL && audit->cached[SR_AUDIT_ENABLED] != 0;
 }
 
-/* These entries come first, because the rows can enable authentication (decision 0132). */
+/* This entry comes first, because the rows can enable authentication (decision 0132). */
 static int audit_start(struct sr_control_install *install, struct sr_err *err)
 {
     SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     sr_audit_detail(&description, "rows", "%zu", install->newer.count);
     sr_audit_detail(&description, "was_authenticated", "%d", sr_users_auth_enabled(install->store));
-    SR_TRY(sr_audit_record_merge(install->store, install->origin, &description.detail,
-                                 (struct sr_bytes){0}, err));
+    return sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 (struct sr_bytes){0}, err);
+}
+
+static int audit_losses(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     for (size_t i = 0; i < install->command->n_losses; i++) {
         sr_audit_description_clear(&description);
         sr_audit_detail_text(&description, "loss", install->command->losses[i]);
@@ -221,6 +226,7 @@ static int run_steps(struct sr_change *change, const Strongroom__Command *comman
     if (is_audited(store)) { /* the later policy may have enabled that */
         origin.operation = OPERATION;
     }
+    SR_TRY(audit_losses(install, err));
     SR_TRY(sr_control_install_finish(install, store, (struct sr_keys_point){0},
                                      &(struct sr_control_installed){0}, err));
     return record_result(install, err);

@@ -66,52 +66,80 @@ static int install_settings(struct sr_control_install *install, struct sr_err *e
 
 /* ---- Holds ---- */
 
-static int release_hold(struct sr_store *store, struct sr_bytes subject, struct sr_err *err)
+/* The next state, with the holds so far. Installing it for each of thousands would take seconds. */
+struct hold_editor {
+    Strongroom__V1__PolicyState next;
+    struct sr_retention_edit lists; /* that it borrows */
+};
+
+static void hold_editor_close(struct hold_editor *editor)
 {
-    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
-    Strongroom__V1__PolicyState next = *old;
-    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
-    sr_retention_release(&edit, &next, subject);
-    return sr_policy_state_install(store, next, err);
+    sr_retention_edit_close(&editor->lists);
 }
 
-/* The hold covers the history that this state has, whatever it covered at its source. */
-static int place_hold(struct sr_store *store, const Strongroom__V1__LegalHold *hold,
-                      struct sr_err *err)
+/* Takes over the lists of @edit, which has changed @next. */
+static void keep_edit(struct hold_editor *editor, Strongroom__V1__PolicyState next,
+                      struct sr_retention_edit *edit)
 {
-    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
-    Strongroom__V1__PolicyState next = *old;
+    sr_retention_edit_close(&editor->lists);
+    editor->next = next;
+    editor->lists.patterns = SR_TAKE(edit->patterns);
+    editor->lists.holds = SR_TAKE(edit->holds);
+}
+
+static void release_hold(struct hold_editor *editor, struct sr_bytes subject)
+{
+    Strongroom__V1__PolicyState next = editor->next;
+    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
+    sr_retention_release(&edit, &next, subject);
+    keep_edit(editor, next, &edit);
+}
+
+/* The hold covers the history that this state has, whatever it covered at its source. The editor
+ * borrows @hold. */
+static int place_hold(struct hold_editor *editor, Strongroom__V1__LegalHold *hold,
+                      int64_t compact_revision, struct sr_err *err)
+{
+    Strongroom__V1__PolicyState next = editor->next;
     SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {.hold = *hold};
-    if (!sr_retention_hold(&edit, &next, store->apply.compact_revision)) {
+    if (!sr_retention_hold(&edit, &next, compact_revision)) {
         return sr_err_set(err, SR_LIMIT, "the legal holds of all sources exceed %zu bytes",
                           SR_HOLDS_BYTES_MAX);
     }
-    return sr_policy_state_install(store, next, err);
+    *hold = edit.hold;
+    next.holds[sr_holds_up_to(&next, sr_bytes_from(hold->subject)) - 1] = hold;
+    keep_edit(editor, next, &edit);
+    return SR_OK;
 }
 
 /* Releases come first, because the new holds may need their space. A tombstone has no name, so the
  * state's holds are looked up among the rows. */
 static int install_holds(struct sr_control_install *install, struct sr_err *err)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *old =
-        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    struct sr_store *store = install->store;
+    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(HOLD));
+    if (rows.count == 0) {
+        return SR_OK;
+    }
+    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
+    SR_AUTO(hold_editor_close) struct hold_editor editor = {.next = *old};
     for (size_t i = 0; i < old->n_holds; i++) {
         struct sr_bytes subject = sr_bytes_from(old->holds[i]->subject);
         const struct sr_control_row *row = find_newer(install, SR_CONTROL_KIND(HOLD), subject);
         if (row != NULL && row->value.size == 0) {
-            SR_TRY(release_hold(install->store, subject, err));
+            release_hold(&editor, subject);
         }
     }
-    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(HOLD));
     for (size_t i = 0; i < rows.count; i++) {
         Strongroom__ControlValue *value = NULL;
         if (rows.list[i].value.size > 0) {
             SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
-            SR_TRY(sr_control_install_omit(install, place_hold(install->store, value->hold, err),
-                                           "hold", sr_bytes_from(value->hold->subject), err));
+            int status = place_hold(&editor, value->hold, store->apply.compact_revision, err);
+            SR_TRY(sr_control_install_omit(install, status, "hold",
+                                           sr_bytes_from(value->hold->subject), err));
         }
     }
-    return SR_OK;
+    return sr_policy_state_install(store, editor.next, err);
 }
 
 /* ---- Revocations ---- */

@@ -267,8 +267,12 @@ int sr_control_install_users(struct sr_control_install *install, struct sr_err *
         return sr_err_set(err, SR_LIMIT, "the users and roles of all sources exceed %zu bytes",
                           SR_USERS_BYTES_MAX);
     }
-    return sr_users_state_install(install->store, install->store->apply_context->hash,
-                                  &builder.next, err);
+    /* Disabling authentication ends all sessions, even if it was enabled again. */
+    bool was_disabled = sr_control_rows_of(&install->newer, SR_CONTROL_KIND(AUTHENTICATION),
+                                           SR_CONTROL_KIND(AUTHENTICATION))
+                            .count > 0;
+    return sr_users_state_replace(install->store, install->store->apply_context->hash,
+                                  &builder.next, was_disabled, err);
 }
 
 /* One cluster can enable authentication while another deletes root. No client could then manage the

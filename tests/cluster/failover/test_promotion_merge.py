@@ -5,19 +5,23 @@
 import json
 import shutil
 
+import grpc
 import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import failover
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREADABLE_BACKUPS, digest_of, losses, wait_announced
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json
 from harness.consistency import checks
 from harness.erasure.cluster import PATTERN, status
+from harness.settings import reload
 
 NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
+EMPTY = "has none of the backups"
 UNREACHABLE = "cannot be read: any later changes"
 
 
@@ -123,7 +127,7 @@ def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
     site.run()
     run(cluster, "user add leaver --no-password", "put staff/1/notes a")
     stop_standbys(site)
-    site.add_target("second")
+    second = site.add_target("second")
     cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"], "audit.enabled": True, "backup.targets": site.first.backup["targets"]})
     back_up_changes(cluster)
     with unreachable(site.target):
@@ -135,6 +139,10 @@ def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
         back_up_changes(cluster, slice(1, None))
         site.first.kill()
     start_standbys(site)
+    with unreachable(second):
+        second.mkdir()  # as if it were not mounted
+        assert [EMPTY in loss for loss in losses(promote(site))] == [True]
+        second.rmdir()
     failover.promote(cluster)
     assert (users(cluster), cluster.get("staff/1/notes")) == ([], "")
     assert any("sets=erasure" in detail for detail in merge_entries(cluster))
@@ -155,7 +163,7 @@ def test_a_target_that_cannot_be_read_needs_consent(site):
         assert "are not those" in promote(site, "--accept", "0" * 12).stderr
 
         site.target.mkdir()  # as if it were not mounted, which is another loss
-        assert "has none of the backups" in losses(promote(site))[0]
+        assert EMPTY in losses(promote(site))[0]
         site.target.rmdir()
 
         done = promote(site, "--accept", digest_of(rejected, UNREACHABLE))
@@ -178,6 +186,74 @@ def test_a_corrupt_later_backup_is_a_loss_and_the_others_are_merged(site):
         archive.unlink()
     done = promote(site, "--accept", digest_of(promote(site), UNREADABLE_BACKUPS))
     assert done.returncode == 0 and holds(cluster) == ["person/1/"], done.stderr
+
+
+def test_the_changes_before_an_unreadable_full_backup_are_merged(site):
+    cluster = site.cluster
+    site.run()
+    stop_standbys(site)
+    run(cluster, "hold place person/1/ --reason case")
+    back_up_changes(cluster)
+    earlier = set(site.target.glob("*/full/*.srm"))
+    run(cluster, "key rotate backup")
+    wait_for(lambda: set(site.target.glob("*/full/*.srm")) - earlier, "a full backup with the new secret")
+    site.first.kill()
+    start_standbys(site)
+    done = promote(site, "--accept", digest_of(promote(site), UNREADABLE_BACKUPS))
+    assert done.returncode == 0 and holds(cluster) == ["person/1/"], done.stderr
+
+
+def log_in(node, name, password):
+    with node.channel() as channel:
+        request = rpc_pb2.AuthenticateRequest(name=name, password=password)
+        return rpc_pb2_grpc.AuthStub(channel).Authenticate(request, timeout=WAIT_TIMEOUT_S).token
+
+
+def is_valid(node, token):
+    with node.channel() as channel:
+        try:
+            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"bed/7"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+        except grpc.RpcError as error:
+            assert error.code() == grpc.StatusCode.UNAUTHENTICATED
+            return False
+        return True
+
+
+def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
+    cluster, names, password = site.cluster, ("changed", "deleted", "unchanged"), "old-password-123456"
+    site.run()
+    run(cluster, "role add root", "user add root --no-password", "user add app --no-password", "user grant-role root root",
+        "user grant-role app root")
+    for name in names:
+        cluster.etcdctl("user", "add", f"{name}:{password}")
+        run(cluster, f"user grant-role {name} root")
+    run(cluster, "auth enable")
+    tokens = [log_in(site.first, name, password) for name in names]
+    stop_standbys(site)
+    cluster.etcdctl("user", "passwd", "changed", "--interactive=false", stdin="new-password-654321\n")
+    run(cluster, "user delete deleted")
+    back_up_changes(cluster)
+    site.first.kill()
+    start_standbys(site)
+    failover.promote(cluster)
+    run(cluster, "user add deleted --no-password", "user grant-role deleted root")
+    assert [is_valid(site.standbys[0], token) for token in tokens] == [False, False, True]
+
+
+def test_the_command_rejects_a_certificate_that_the_backups_revoke(site):
+    cluster = site.cluster
+    site.run()
+    stop_standbys(site)
+    cluster.pki.make("revoke", cluster.pki.path("failover.crt"))
+    cluster.nodes = [site.first, *site.standbys]  # the new configuration must have the same members
+    reload(site.first, {"client.tls.crl": cluster.pki.path("ca.crl")})
+    cluster.nodes = [site.first]
+    cluster.wait_revoked()
+    back_up_changes(cluster)
+    site.first.kill()
+    start_standbys(site)
+    assert "has been revoked" in dry_run(site)["obstacle"] and "has been revoked" in promote(site).stderr
+    assert not failover.step(site.standbys[0], "Status").detached
 
 
 def test_a_loss_after_the_consent_is_reported(site):
