@@ -119,9 +119,15 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
         return handle_unchanged_key(rotation, actor, err);
     }
     SR_TRY(fetch_master_keys(rotation, &again, err));
-    return CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
-               ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
-               : sr_err_set(err, SR_KEY, "the source returns a different master key each time");
+    if (CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) != 0) {
+        return sr_err_set(err, SR_KEY, "the source returns a different master key each time");
+    }
+    SR_TRY(sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err));
+    /* Under the mutex, because an operator's request for the same key may be waiting for it. */
+    if (actor == rotation->config->name) {
+        rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + SR_DAY_MS;
+    }
+    return SR_OK;
 }
 
 static int rewrap_if_changed(struct sr_rotation *rotation, struct sr_err *err)
@@ -168,7 +174,5 @@ int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
         return SR_OK;
     }
     SR_TRY(sr_rotation_check_source(rotation, err));
-    SR_TRY(sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err));
-    rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + SR_DAY_MS;
-    return SR_OK;
+    return sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err);
 }
