@@ -135,6 +135,17 @@ def to_yaml(value, indent=0):
     return "\n".join(lines)
 
 
+def is_busy(pid, name):
+    """Returns whether a thread with this name is running, or waits for a processor or for the disk."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(f"/proc/{pid}/task/{thread}/stat", "rb") as stat:
+                _, found, state = stat.read().partition(f"({name}) ".encode())
+                if found:
+                    return state[:1] in (b"R", b"D")
+    return False
+
+
 class Node:
     """One strongroomd. Its directory has config.yaml, policy.yaml (its initial policy), master.key, data/ and log."""
 
@@ -285,6 +296,11 @@ class Node:
         return re.search(r"^cluster=(\w+)", (self.data_dir / "format").read_text(), re.M)[1]
 
     def log(self):
+        """Returns the lines that the node has logged so far. A thread of its own writes them, so a line can follow the
+        response or the metric that implies it. That thread is runnable from when a line is queued until it is written."""
+        deadline = time.monotonic() + ATTEMPT_TIMEOUT_S  # a node may log without a pause
+        while self.process and is_busy(self.process.pid, "sr-log") and time.monotonic() < deadline:
+            time.sleep(0.002)
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
     def run_once(self, *arguments, config=None):
@@ -587,7 +603,7 @@ class Cluster:
     def wait_member(self, name, **fields):
         """Waits until the member has these values in `strongroom member list`, and returns all its fields."""
         def matching():
-            member = self.members()["members"][name]
+            member = self.members()["members"].get(name, {})  # a lagging node may not list it yet
             return fields.items() <= member.items() and member
         return wait_for(matching, f"{name} to have {fields}")
 

@@ -54,6 +54,11 @@ def after(cluster, last, *words):
     return [entry for entry in search(cluster, *words) if entry["entry"] > last and entry["operation"] != "audit.read"]
 
 
+def wait_denials_recorded(cluster):
+    """A denial is returned before its entry is committed. A later write is committed after that entry."""
+    cluster.put("after-denials", "")
+
+
 def test_an_entry_records_the_caller_operation_and_time(audited, tmp_path):
     revision = audited.etcdctl_json("put", "person/ann-smith", "a-diagnosis")["header"]["revision"]
     entry, = search(audited, "--key", "person/ann-smith")
@@ -146,11 +151,13 @@ def test_logins_and_denials_are_recorded(audited, tmp_path):
     for name in ("ann", "typed-horse"):
         with pytest.raises(grpc.RpcError):
             send(audited, "Auth/Authenticate", m.AuthenticateRequest(name=name, password="wrong-horse"))
+    wait_denials_recorded(audited)
     assert [(entry["user"], entry["outcome"] == "AUTHENTICATION_FAILED") for entry in
             after(audited, last, "--operation", "auth.login")] == [("ann", False)] * 3 + [("ann", True), ("", True)]
     for words in ("get person/7", "get person/8", "put person/7 x", "watch person/8", "user add eve:new-horse"):
         audited.etcdctl("--user", "ann:right-horse", *words.split(), check=False)
     Command(audited).fails(1, "audit", "search", "--login", "ann", STRONGROOM_PASSWORD="right-horse")
+    wait_denials_recorded(audited)
     assert {(entry["operation"], entry["outcome"], *(key["key"] for key in entry["keys"]))
             for entry in search(audited, "--user", "ann") if entry["operation"] != "auth.login"} == {
         ("range", "admitted", "person/7"), ("range", "PERMISSION_DENIED", "person/8"),
@@ -174,6 +181,7 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
                 with pytest.raises(grpc.RpcError):
                     channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=WAIT_TIMEOUT_S)
     flooded = now()
+    wait_denials_recorded(audited)
     recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
     assert 200 <= recorded < 250
     audited.etcdctl("auth", "enable")  # uses the users that the previous test created
@@ -303,6 +311,7 @@ def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
             with cluster.channel(cluster.nodes[0].client_port, "outsider") as channel, \
                     pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
                 next(call(channel, f"strongroom.v1.{method}", m.RangeRequest()))
+        wait_denials_recorded(cluster)
         report = Report(cluster)
         for title, expected in (("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
                                 ("Changes of the policy, and pending actions", {"policy.apply"})):

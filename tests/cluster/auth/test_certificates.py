@@ -43,8 +43,8 @@ def days_left(node, port, certificate="own"):
     return next(one["days_left"] for one in status["certificates"] if (one["port"], one["certificate"]) == (port, certificate))
 
 
-def renew(cluster, name, *, key_delay_s=0):
-    """Replaces a certificate and its key in place. The key can follow after a delay."""
+def renew(cluster, name, *, before_key=lambda: None):
+    """Replaces a certificate and its key in place. Calls before_key between the two."""
     fresh = cluster.dir / f"fresh-{name}"
     fresh.mkdir()
     for file in ("ca.crt", "ca.key"):
@@ -52,9 +52,9 @@ def renew(cluster, name, *, key_delay_s=0):
     kind = ["create-client", name] if name == "app" else ["create-node", name, "--ip", "127.0.0.1"]
     subprocess.run([STRONGROOM, "cert", *kind, "--dir", fresh, "--days", str(RENEWED_DAYS)], check=True,
                    capture_output=True)
-    for kind in ("crt", "key"):
-        (fresh / f"{name}.{kind}").replace(cluster.pki.path(f"{name}.{kind}"))
-        time.sleep(key_delay_s if kind == "crt" else 0)
+    (fresh / f"{name}.crt").replace(cluster.pki.path(f"{name}.crt"))
+    before_key()
+    (fresh / f"{name}.key").replace(cluster.pki.path(f"{name}.key"))
 
 
 def test_a_new_one_day_certificate_causes_no_warning(one_node):
@@ -93,12 +93,14 @@ def test_certificates_that_expire_soon_are_reported(with_clocks):
 def test_new_certificates_are_loaded_without_a_restart(with_clocks):
     """Every port reloads its files. A new certificate whose key has not arrived yet does not stop the node."""
     with_clocks.go_to(VALID_DAYS - 5)
-    for node in with_clocks.nodes:
-        renew(with_clocks, node.name, key_delay_s=6 if node is with_clocks.nodes[0] else 0)
+    first, *others = with_clocks.nodes
+    renew(with_clocks, first.name, before_key=lambda: wait_for(
+        lambda: "keeping the previous ones" in first.log(), "the certificate without its key to be rejected"))
+    for node in others:
+        renew(with_clocks, node.name)
     for node in with_clocks.nodes:
         wait_for(lambda node=node: min(days_left(node, "client"), days_left(node, "peer")) > 2000,
                  "both ports to load the new files")
-    assert "keeping the previous ones" in with_clocks.nodes[0].log()
     assert "[!]" not in admin(with_clocks.nodes[0], "/readyz?verbose")[1]
     renew(with_clocks, "app")
     with_clocks.go_to(VALID_DAYS + 5)  # the old certificates have expired

@@ -133,8 +133,10 @@ def test_backup_create_works_through_any_node(backup_cluster):
     backups.wait_full_backups(1)
     for node in cluster.nodes:  # any node accepts the request, including the leader
         made = len(backups.list())
+        # Each node answers from its own catalog, which may lag.
+        wait_for(lambda: len(backups.command("list", nodes=[node])) == made, f"{node.name} to list the earlier backups")
         output = cluster.strongroom("backup", "create", nodes=[node]).stdout
-        found = backups.list()
+        found = backups.wait_full_backups(made + 1)
         assert len(found) == made + 1
         assert output == f"far: full backup {found[-1]['sequence']}, " \
                        f"revision {found[-1]['revision']}\n"
@@ -234,8 +236,8 @@ def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluste
     backups.wait_full_backups(1)
     for _ in range(3):
         cluster.strongroom("backup", "create")
-    after = stored_files(backups)
-    assert all(after.get(path) == data for path, data in before.items())
+    # Reads only the old files, because the new cluster may be pruning its own.
+    assert all(path.read_bytes() == data for path, data in before.items())
     status = backups.status()
     assert status["prefix_conflict"]
     wait_metric(backups, 'prefix_conflict{target="far",type="full"} 1')
@@ -263,7 +265,10 @@ def test_a_deleted_incremental_backup_is_reported(backup_cluster):
     backups.cluster.start()
     backups.wait_full_backups(1)
     backups.cluster.put("key", "value")
-    for path in wait_for(lambda: list(backups.target.glob("*/incremental/*.srm")), "an incremental backup"):
+    revision = backups.cluster.revision()
+    # An earlier incremental backup may have only the initial policy, and no write.
+    wait_for(lambda: backups.status()["incremental"].get("revision") == revision, "an incremental backup of the write")
+    for path in list(backups.target.glob("*/incremental/*.srm")):
         path.unlink()
     backups.wait_full_backups(2)
     wait_metric(backups, 'missing_detected_total{target="far",type="incremental"} 1')

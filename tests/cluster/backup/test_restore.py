@@ -215,13 +215,15 @@ def test_an_interrupted_restore_resumes(backed_up):
         if process.returncode == 0:
             break
         assert process.returncode == -signal.SIGTERM
-        assert not node.data_dir.exists()
+        if node.data_dir.exists():  # the signal came during the cleanup, so the directory must be complete
+            break
         interrupted += 1
     assert interrupted > 0
-    if process.returncode != 0:
-        result = backed_up.restore()
-        assert result.returncode == 0, result.stderr
-    assert not work.exists()
+    if not node.data_dir.exists():
+        assert process.returncode != 0
+        process = backed_up.restore()
+        assert process.returncode == 0, process.stderr
+    assert process.returncode == -signal.SIGTERM or not work.exists()
     backed_up.start()
     assert everything(node)[1] == before[1] and everything(node)[0] > revision
 

@@ -292,10 +292,10 @@ def test_a_watch_stream_without_watchers_is_closed(shared):
     """Patroni would treat an open stream as a working watch. It reconnects immediately, so the close is delayed by a
     second."""
     create = {"create_request": {"key": b64("b"), "range_end": b64("a")}}
+    started = time.monotonic()  # before the request, because the rejection may be read late
     with Stream(shared, "/v3/watch", create) as stream:
         assert stream.head() == b"200"
         rejected = stream.next()
-        started = time.monotonic()
         assert rejected["canceled"] and rejected["watch_id"] == "-1"
         assert stream.next() is None
         assert time.monotonic() - started > 0.8

@@ -76,7 +76,8 @@ def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster)
 
 def test_an_outcome_stays_unknown_until_a_retry_gets_a_response(single, relay, client):
     relay.spoil = lambda _: b""
-    unknown = client.put("once", "1", timeout_ms=200, expect="OUTCOME_UNKNOWN")
+    # The write must reach the node and be proposed before its deadline cancels it.
+    unknown = client.put("once", "1", timeout_ms=3000, expect="OUTCOME_UNKNOWN")
     wait_for(lambda: single.get("once") == "1", "the write")
     revision = single.revision()
     with cut_off(relay):
@@ -124,7 +125,7 @@ def test_a_watch_reports_compaction_and_a_cache_reloads(single, relay, client):
 
 
 def test_a_disconnected_lock_holder_is_notified_and_fenced(single, relay, client):
-    lease = client.acquire("lock", ttl=2).lease
+    lease = client.acquire("lock", ttl=5).lease  # the lease must outlast the acquisition
     with cut_off(relay), connect(single) as other:
         other.acquire("lock", ttl=60)
         client.lease_wait(id=lease, expect="EXPIRED")

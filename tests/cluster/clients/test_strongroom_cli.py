@@ -186,7 +186,8 @@ def test_a_command_retries_while_the_cluster_starts(shared, starting):
 
 def test_retries_stop_at_the_timeout(shared, starting):
     handler, options = starting(1000000)
-    result = shared.strongroom(*ADD, *options, "--timeout", "1", check=False)
+    # There is a second attempt only if the first one ends well before the timeout.
+    result = shared.strongroom(*ADD, *options, "--timeout", "4", check=False)
     assert result.returncode == 1
     assert NOT_YET in result.stderr and "UNAVAILABLE" in result.stderr
     assert result.stderr.count(NOT_YET) == 1 and handler.calls > 1

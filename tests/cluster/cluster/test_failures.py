@@ -67,7 +67,9 @@ def test_restart_of_all_keeps_everything(cluster):
     for i in range(50):
         cluster.put(f"kept/{i}", f"value {i}")
     cluster.etcdctl("del", "kept/7")
-    revision, before = everything(cluster.wait_leader())
+    leader = cluster.wait_leader()
+    assert cluster.get("kept/7", nodes=[leader]) == ""  # so it has applied the delete, even if a follower acknowledged it
+    revision, before = everything(leader)
     for node in cluster.nodes:
         node.kill()
     for node in cluster.nodes:

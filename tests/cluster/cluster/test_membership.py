@@ -23,14 +23,15 @@ def test_etcdctl(cluster):
     initial_members = list(cluster.nodes)
     node = cluster.new_node("n4", "a")
     member_id = etcdctl_add(cluster, node, "--learner")
-    listed = etcd_members(cluster)[member_id]
+    # Each list comes from the local state of any member, which may lag.
+    listed = wait_for(lambda: etcd_members(cluster).get(member_id), "the member to be listed")
     assert listed["peerURLs"] == [f"https://{node.peer_address}"] and listed["isLearner"]
     assert "name" not in listed  # no node has claimed the member slot yet
     result = cluster.etcdctl("member", "promote", member_id, check=False)
     assert result.returncode != 0 and "in sync with leader" in result.stderr
 
     node.start()
-    wait_for(lambda: etcd_members(cluster, nodes=initial_members)[member_id].get("name") == "n4",
+    wait_for(lambda: etcd_members(cluster, nodes=initial_members).get(member_id, {}).get("name") == "n4",
              "the member slot to be claimed")
     assert cli_json(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
     assert cli_json(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
@@ -39,7 +40,8 @@ def test_etcdctl(cluster):
     local = cluster.etcdctl("get", "key/49", "--consistency=s", "--print-value-only", nodes=[node])
     assert local.stdout == "49\n"
     cluster.etcdctl("member", "promote", member_id, nodes=initial_members)
-    assert not etcd_members(cluster, nodes=initial_members)[member_id].get("isLearner", False)
+    wait_for(lambda: not etcd_members(cluster, nodes=initial_members)[member_id].get("isLearner", False),
+             "the member to be listed as a voter")
     cluster.wait_ready()
     assert cluster.get("key/49", nodes=[node]) == "49"
     result = cluster.etcdctl("member", "promote", member_id, nodes=initial_members, check=False)
@@ -48,7 +50,7 @@ def test_etcdctl(cluster):
     cluster.etcdctl("member", "remove", member_id, nodes=initial_members)
     assert node.wait_exit() != 0
     assert "removed" in node.log()
-    assert member_id not in etcd_members(cluster, nodes=initial_members)
+    wait_for(lambda: member_id not in etcd_members(cluster, nodes=initial_members), "the member to leave the list")
     result = cluster.etcdctl("member", "remove", member_id, nodes=initial_members, check=False)
     assert result.returncode != 0 and "not found" in result.stderr
     again = node.run_once()
@@ -93,13 +95,13 @@ def test_a_new_voter_starts_as_a_learner(cluster):
     token = (cluster.dir / "token").read_text().strip()
     assert len(token) == 64 and token not in output
     assert (cluster.dir / "token").stat().st_mode & 0o777 == 0o600
-    member = cluster.members()["members"]["n4"]
+    member = wait_for(lambda: cluster.members()["members"].get("n4"), "the member to be listed")
     assert member["desired_role"] == "voter" and member["role"] != "voter" and not member["started"]
     for i in range(20):  # only the existing voters count
         cluster.put("while-waiting", str(i))
     node.start()
     cluster.strongroom("member", "wait", "n4")
-    assert cluster.members()["members"]["n4"]["role"] == "voter"
+    assert cluster.members([node])["members"]["n4"]["role"] == "voter"  # the others may learn of it later
     cluster.wait_ready()
     cluster.still_serves()
     # The token does not appear in any log.
@@ -112,7 +114,7 @@ def test_the_leader_can_be_removed(cluster):
     assert cli_json(cluster, "member", "remove", leader.name, "--force")[0]["done"] == "removed"
     assert leader.wait_exit() != 0
     cluster.untrack(leader)
-    assert leader.name not in cluster.members()["members"]
+    wait_for(lambda: leader.name not in cluster.members()["members"], "the member to leave the list")
     cluster.still_serves()
 
 
@@ -186,7 +188,8 @@ def test_a_change_that_reduces_zone_tolerance_is_rejected(cluster):
     assert len(cluster.members()["members"]) == 3
 
     first.kill()
-    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"], "the node to be reported as down")
+    for node in second, third:  # each applies the rules to its own copy of the leader's report
+        wait_for(lambda node=node: not cluster.members([node])["members"][first.name]["up"], "the node to be reported as down")
     for verb in (["member", "drain"], ["member", "remove"]):
         result = cluster.strongroom(*verb, second.name, nodes=[third], check=False)
         assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr

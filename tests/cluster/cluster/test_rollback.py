@@ -111,7 +111,8 @@ def test_a_timeout_is_reported_and_so_is_the_return_of_the_only_holder(cluster):
     away.start()
     cluster.wait_ready()
     cluster.put("after", "1", nodes=[node])
-    assert TIMED_OUT in node.log() and metric(node, "rollback_check_timeouts_total") >= 1
+    wait_for(lambda: TIMED_OUT in node.log(), "the timeout to be logged")
+    assert metric(node, "rollback_check_timeouts_total") >= 1
     assert ("past_rollback", node.name) in cluster.findings([node])
     holder.start()
     wait_for(lambda: metric(node, "rollback_check_conflicts_total") == 1, "the conflict to be counted")

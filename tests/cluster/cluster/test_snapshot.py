@@ -92,12 +92,13 @@ def test_the_receiver_is_killed_at_random_times(lagging):
         follower.kill()
         follower.start()
     if not installed(follower):
-        leader = next(node for node in cluster.nodes if node is not follower and
-                      f"{node.status().leader:x}" == f"{node.status().header.member_id:x}")
+        leader = wait_for(lambda: next((node for node in cluster.nodes if node is not follower and
+                                        node.status().leader == node.status().header.member_id), None), "a leader")
         leader.kill()
         leader.start()
     cluster.wait_leader()
-    wait_for(lambda: installed(follower), "the follower to install a snapshot")
+    # If it was killed after the transfer, it installs the snapshot at its next start, without a restart of its own.
+    wait_for(lambda: installed(follower) or 'msg="snapshot installed"' in follower.log(), "the follower to install a snapshot")
     check_equal(cluster, follower)
 
 
@@ -125,8 +126,9 @@ def test_the_sender_is_killed(lagging):
     limit_rate(cluster, 4 << 20)
     sender = wait_sender(cluster, follower)
     other = next(node for node in cluster.nodes if node not in (sender, follower))
+    assert 'msg="sending' not in other.log()  # it may lead and send as soon as the sender is dead
     sender.kill()
-    assert not installed(follower) and 'msg="sending' not in other.log()
+    assert not installed(follower)
     wait_installed_and_equal(cluster, follower)
     assert 'msg="snapshot sent"' in other.log() and 'msg="snapshot sent"' not in sender.log()
     sender.start()

@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 import pytest
 
 from harness.audit import cluster as audited
-from harness.cluster import Cluster
+from harness.cluster import Cluster, wait_for
 from harness.consistency import wait_equal
 from harness.faults.chaos import check_run
 from harness.faults.distance import separate
@@ -33,6 +33,11 @@ def switch(cluster, region, *options, **arguments):
 
 def with_role(cluster, role):
     return {name for name, member in cluster.members()["members"].items() if member["role"] == role}
+
+
+def wait_voters(cluster, names):
+    """Any node may respond, and the leader's report reaches some later than others."""
+    wait_for(lambda: with_role(cluster, "voter") == names, f"the voters to be {sorted(names)}")
 
 
 def test_a_switchover_and_back_loses_nothing(regions, record_property):
@@ -72,14 +77,14 @@ def test_an_interrupted_switchover_is_reversed_or_finished(regions):
     second.kill()
     third.kill()
     regions.put("k", "before")
-    regions.wait_member("s2", up=False)
+    for node in *regions.primary, first:  # any of them may validate the switchover
+        wait_for(lambda node=node: regions.members([node])["members"]["s2"]["up"] is False, f"{node.name} to report s2 as down")
     assert "a voter, but it is down" in switch(regions, "secondary", check=False).stderr
     stuck = switch(regions, "secondary", "--force", "--wait-timeout", "1", check=False)
     assert stuck.returncode == 1 and "run the command again" in stuck.stderr
-    regions.wait_member("s1", role="voter")
-    assert with_role(regions, "voter") == {"n1", "n2", "n3", "s1"}
+    wait_voters(regions, {"n1", "n2", "n3", "s1"})
     switch(regions, "primary")
-    assert with_role(regions, "voter") == {"n1", "n2", "n3"}
+    wait_voters(regions, {"n1", "n2", "n3"})
 
     switch(regions, "secondary", "--force", "--wait-timeout", "1", check=False)
     leader = regions.wait_leader()
@@ -90,7 +95,7 @@ def test_an_interrupted_switchover_is_reversed_or_finished(regions):
     switch(regions, "secondary")
     regions.wait_member("n1", role="standby")
     switch(regions, "secondary", nodes=regions.primary[:1])  # a standby accepts the call too
-    assert with_role(regions, "voter") == {"s1", "s2", "s3"}
+    wait_voters(regions, {"s1", "s2", "s3"})
     assert regions.get("k", nodes=[first]) == "before"
     regions.wait_caught_up()
     switch(regions, "primary")

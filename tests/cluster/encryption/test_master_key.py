@@ -214,13 +214,20 @@ def test_a_running_node_tests_its_command(one_node):
     one_node.storage["scrub_interval"] = "200ms"
     one_node.nodes[0].encryption = {"master_key.check_interval": "1ms"}
     node = start_with(one_node, command=f"sh {script}")
+
+    def replace_script(text):
+        """Atomically, because an empty script fails too, and only the first reason of a failure is logged."""
+        new = script.with_suffix(".new")
+        new.write_text(text)
+        new.replace(script)
+
     for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "failed to decrypt keyring"):
-        script.write_text(text)
+        replace_script(text)
         wait_for(lambda: metric(node, "restart_check_failed") == 1, "the check to fail")
         wait_for(lambda reason=reason: reason in node.log(), "its reason")
-        script.write_text(good)
+        replace_script(good)
         wait_for(lambda: metric(node, "restart_check_failed") == 0, "the check to pass")
-    script.write_text(f"touch {running}; sleep 600")
+    replace_script(f"touch {running}; sleep 600")
     wait_for(running.exists, "a command that hangs")
     assert node.stop() == 0
     assert "hunter2" not in node.log() and "timed out after" not in node.log()

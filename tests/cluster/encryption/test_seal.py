@@ -74,6 +74,11 @@ class Timed(Workload):
         if name in ("reads", "writes"):
             self.last_response_at = time.monotonic()
 
+    def wait_all_failed(self):
+        """Waits for a new failure in each thread, which has then recorded all of its earlier responses."""
+        self.last_errors.clear()
+        wait_for(lambda: len(self.last_errors) == len(self.threads), "a call of each client to fail")
+
 
 def test_sealed_under_load(three, record_property):
     clients = 32 if SOAK else 1
@@ -84,6 +89,7 @@ def test_sealed_under_load(three, record_property):
             workload.wait_writes(500 if SOAK else 20)
             secrets = {node: secrets_of(node) for node in three.nodes}
             for node in three.nodes:
+                wait_for(lambda: three.can_read(node), f"{node.name} to apply the record")
                 assert {"data 1", "tls", "record"} <= set(search.in_memory(node.process.pid, secrets[node]))
                 assert open_ports(node)
             began = time.monotonic()
@@ -92,6 +98,7 @@ def test_sealed_under_load(three, record_property):
             for node in three.nodes:
                 wait_sealed(node)
                 wait_for(lambda: not children(node), "the wiper to exit")
+            workload.wait_all_failed()
             last_response_at = workload.last_response_at
             for node in three.nodes:
                 assert list(search.in_memory(node.process.pid, {**secrets[node], "control": b"an exercise"})) == ["control"]

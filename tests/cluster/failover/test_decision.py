@@ -151,6 +151,7 @@ def test_only_an_operators_signature_stops_the_cluster(cluster, tmp_path):
     with speak_as(cluster, "s1", n1, *(frame(SUPERSEDED, {1: one.SerializeToString()}) for one in forged),
                   forward(n1.status().raftTerm, b"garbage")) as stream:
         wait_for(lambda: not n1.is_running() or rejected_count(n1) > before, "it to receive all")
+        wait_for(lambda: not n1.is_running() or "ignoring a successor" in n1.log(), "the reason in the log")
         assert "ignoring a successor" in n1.log() and "has a successor" not in n1.log()
         stream.sendall(frame(SUPERSEDED, {1: signed(cluster.pki, decision, DECISION).SerializeToString()}))
         assert n1.wait_exit() == EXIT_SUPERSEDED

@@ -54,6 +54,11 @@ def roles(cluster):
     return {name: member["role"] for name, member in cluster.members()["members"].items()}
 
 
+def wait_role(cluster, role, *names):
+    """Any node may respond, and the leader's report reaches some later than others."""
+    wait_for(lambda: dict.fromkeys(names, role).items() <= roles(cluster).items(), f"{names} to have the role {role}")
+
+
 def stop_behind(cluster, standby, key, value):
     """Stops a standby, and replicates a write to the others, so that it is not ahead of any. Equal revisions do not
     ensure that, because the leader can append an entry of its own at any time."""
@@ -67,9 +72,9 @@ def test_failover_fencing_and_rebuilding(make):
     cluster = make(3, 3)
     s1, s2, s3 = cluster.secondary
     old_id = cluster.members()["cluster_id"]
-    first = put(cluster.leader(), b"a", b"1")
-    put(cluster.leader(), b"person/1/name", b"Ada")
-    put(cluster.leader(), b"person/2/name", b"Grace")
+    first = put(cluster.wait_leader(), b"a", b"1")
+    put(cluster.wait_leader(), b"person/1/name", b"Ada")
+    put(cluster.wait_leader(), b"person/2/name", b"Grace")
     lease = cli_json(cluster, "lease", "grant", "3600")[0]["lease"]
     cluster.strongroom("put", "leased", "1", "--lease", lease)
     replicate(cluster)
@@ -77,11 +82,11 @@ def test_failover_fencing_and_rebuilding(make):
         wait_durable(node)
     s1.stop()  # so that s2 is the most advanced
     s3.kill()
-    put(cluster.leader(), b"a", b"2")
+    put(cluster.wait_leader(), b"a", b"2")
     last = replicate(cluster, [s2])
     s2.kill()
-    put(cluster.leader(), b"a", b"lost")
-    seen = put(cluster.leader(), b"person/1/name", b"Ada L.")
+    put(cluster.wait_leader(), b"a", b"lost")
+    seen = put(cluster.wait_leader(), b"person/1/name", b"Ada L.")
     cluster.strongroom("blob", "put", "letter", "--file", __file__)
     cluster.strongroom("del", "leased")
     lose(cluster.primary)
@@ -144,7 +149,7 @@ def test_failover_fencing_and_rebuilding(make):
     assert export_lost(cluster, n1, "--data-dir", aside) == exports[1]
     for node in cluster.primary:
         cluster.strongroom("member", "wait", node.name, nodes=cluster.secondary)
-    assert [roles(cluster)[node.name] for node in cluster.primary] == ["standby"] * 3
+    wait_role(cluster, "standby", "n1", "n2", "n3")
 
 
 def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make):
@@ -158,7 +163,7 @@ def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make
     wait_for(lambda: audit.search(cluster, "--operation", "node.promotion_denied"), "the audit entry")
     cluster.still_serves()
 
-    paused = cluster.leader()  # it resumes as a leader that has missed everything
+    paused = cluster.wait_leader()  # it resumes as a leader that has missed everything
     paused.process.send_signal(signal.SIGSTOP)
     assert promote(cluster, "--force")["voters"] == 1
     assert [node.wait_exit() for node in cluster.primary if node is not paused] == [EXIT_SUPERSEDED] * 2
@@ -265,7 +270,7 @@ def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make
     cluster.strongroom("node", "rebuild", "--config", s3.config_path, nodes=[s1])
     s3.start()
     cluster.strongroom("member", "wait", "s3", nodes=[s1])
-    assert roles(cluster)["s3"] == "voter"
+    wait_role(cluster, "voter", "s3")
     assert records(s1, revision=first) == {b"a": b"0"}  # the skipped revisions do not count as retained ones
 
 

@@ -30,7 +30,7 @@ def test_compressed_values_are_replicated_exported_and_restored(deployment, tmp_
 
     assert all(records(node) == expected for node in cluster.nodes)
     assert len({send(node, messages.HashKVRequest(revision=revision)).hash for node in cluster.nodes}) == 1
-    cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db", nodes=[cluster.leader()])
+    cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db", nodes=[cluster.wait_leader()])
     exported = (tmp_path / "etcd.db").read_bytes()
     assert all(value in exported for value in expected.values())
     assert pathlib.Path(compressing.data_dir, "state/data.mdb").stat().st_size < len(expected[b"ward/1"])

@@ -54,7 +54,7 @@ def test_dictionaries_are_replicated_backed_up_and_restored(deployment, tmp_path
 
     assert all(records(node) == expected for node in cluster.nodes)
     assert len({send(node, messages.HashKVRequest(revision=revision)).hash for node in cluster.nodes}) == 1
-    cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db", nodes=[cluster.leader()])
+    cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db", nodes=[cluster.wait_leader()])
     exported = (tmp_path / "etcd.db").read_bytes()
     assert all(value in exported for value in expected.values())
 

@@ -148,5 +148,6 @@ def test_a_full_disk_rejects_only_puts(full):
         node.write_config()
         node.start()
     full.wait_ready()
-    wait_for(lambda: full.etcdctl("alarm", "list").stdout == "", "the alarms to clear")
+    for node in full.nodes:  # each node lists alarms and admits puts by its own state
+        wait_for(lambda node=node: full.etcdctl("alarm", "list", nodes=[node]).stdout == "", "the alarms to clear")
     full.put("k", "v")

@@ -17,6 +17,8 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.runner.soak import SOAK
 
+SHORT_TTL = 5  # seconds; it must outlast a delayed put or renewal
+
 
 def grant(node, ttl, lease=0):
     with node.channel() as channel:
@@ -148,25 +150,26 @@ def test_python_etcd3(shared):
 # ---- Expiry ----
 
 def test_an_expired_lease_deletes_its_keys(shared):
+    revision = shared.revision()  # read first, because a lease may expire before the last put
     granted_at = time.monotonic()
-    leases = [grant(node, 2) for node in shared.nodes]
-    for lease in leases:
+    leases = []
+    for node in shared.nodes:
+        leases.append(lease := grant(node, SHORT_TTL))
         put(shared.nodes[0], f"ends/{lease}/1", lease)
         put(shared.nodes[0], f"ends/{lease}/2", lease)
-    revision = shared.revision()
     wait_for(lambda: shared.etcdctl("get", "ends/", "--prefix").stdout == "", "all leases to expire")
-    assert time.monotonic() - granted_at >= 2
-    assert shared.revision() == revision + len(leases)  # one for each lease
+    assert time.monotonic() - granted_at >= SHORT_TTL
+    assert shared.revision() == revision + 3 * len(leases)  # two puts and one expiry for each lease
     for lease in leases:
         assert time_to_live(shared.nodes[0], lease).TTL == -1
 
 
 def test_a_renewed_lease_does_not_expire(shared):
     node = shared.followers()[0]
-    lease = grant(node, 2)
+    lease = grant(node, SHORT_TTL)
     put(node, "lives", lease)
-    with Renewals([node], lease, 2) as renewals:
-        time.sleep(5)  # more than twice its TTL
+    with Renewals([node], lease, SHORT_TTL) as renewals:
+        time.sleep(2 * SHORT_TTL + 1)
         assert shared.get("lives") == "1"
         assert renewals.responses > 5 and renewals.gone_at is None
     wait_for(lambda: shared.get("lives") is None or shared.get("lives") == "", "the lease to expire")

@@ -50,7 +50,7 @@ def test_holders_are_exclusive_and_fenced(sr):
         fence = {"STRONGROOM_LOCK_TOKEN": token, "STRONGROOM_LOCK_KEY": key}
         sr("put", "fenced", "held", "--fence", **fence)
         sr.fails(4, *lock, "--try", *HOLD)
-        sr.fails(4, *lock, "--wait-timeout", "1", *HOLD)
+        sr.fails(4, *lock, "--wait-timeout", "4", *HOLD)  # it exits with 1 unless it has joined the queue by then
         queue_has(1)
         with sr.start(*lock, *HOLD) as impatient, sr.start(*lock, *HOLD) as second:
             queue_has(3)
@@ -100,7 +100,8 @@ def test_a_killed_process_leaves_no_job(sr, victim):
 
 
 def test_the_job_of_a_stopped_command_is_gone_before_the_next_holder(sr):
-    with sr.start("lock", "f", "--ttl", "3", *STUBBORN) as holder:
+    # The supervisor has only a twentieth of the TTL to kill the job before the lease expires.
+    with sr.start("lock", "f", "--ttl", "40", *STUBBORN) as holder:
         orphan = int(next_line(holder))
         holder.send_signal(signal.SIGSTOP)
         sr("lock", "f", "--", "test", "!", "-e", f"/proc/{orphan}")

@@ -127,11 +127,14 @@ def test_a_disk_that_cannot_be_read_at_start(failing):
 
 def test_a_log_that_cannot_be_read_back(failing):
     """A follower that was down needs entries from the log on disk. A leader that cannot read them exits."""
-    leader = failing.wait_leader()
     away = failing.followers()[0]
     failing.put("before", "1")
     away.kill()
-    write_megabytes(leader, 24)  # more than is kept in memory
+    write_megabytes(failing.wait_leader(), 24)  # more than is kept in memory
+    for node in failing.nodes:  # until then, a node has all entries in memory and does not read the disk
+        if node is not away:
+            wait_for((node.data_dir / "log" / "manifest").exists, f"{node.name} to evict old entries from memory")
+    leader = failing.wait_leader()  # the writes may have caused an election
     failing.fail(leader, "read", "log/0")
     away.start()
     wait_fatal_exit(leader, EXIT_DISK, "stopped serving", "Input/output error")

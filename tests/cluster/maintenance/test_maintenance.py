@@ -30,7 +30,7 @@ def test_there_is_nothing_to_defragment(shared):
     result = shared.etcdctl("defrag")
     assert result.returncode == 0, result.stderr
     assert result.stdout.count("Finished defragmenting etcd member") == 3
-    assert "nothing to defragment" in shared.nodes[0].log()
+    wait_for(lambda: "nothing to defragment" in shared.nodes[0].log(), "the reason in the log")
 
 
 def test_history_is_compacted_automatically(tmp_path):

@@ -24,11 +24,13 @@ def test_replace_and_add_nodes_under_load(installed, tmp_path):
     n1, n2, n3 = installed.nodes
     installed.strongroom("cluster", "move-leader", "n1")
     n3.lose()
-    installed.wait_member("n3", up=False)
+    for node in n1, n2:  # either may be asked whether n3 is running
+        wait_for(lambda node=node: installed.members([node])["members"]["n3"]["up"] is False, f"{node.name} to report n3 as down")
     with Load([n1, n2], writers=2, readers=1, pause_s=0.02) as load:
         n4 = installed.machine("n4")
         Runbook(installed, "replace-a-dead-node", None, DEAD="n3", NAME="n4", HOST=n4.address, DIR="records").run()
-        assert roles(installed) == {"n1": ("a", "voter"), "n2": ("b", "voter"), "n4": ("c", "voter")}
+        wait_for(lambda: roles(installed) == {"n1": ("a", "voter"), "n2": ("b", "voter"), "n4": ("c", "voter")},
+                 lambda: f"the roles: {roles(installed)}")
         n5 = installed.machine("n5")
         Runbook(installed, "add-a-node", None, NAME="n5", ZONE="a", HOST=n5.address, DIR="records").run()
         installed.wait_member("n5", zone="a", role="voter")

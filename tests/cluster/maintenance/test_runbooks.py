@@ -158,7 +158,7 @@ def test_rebuild(cluster, what):
     old_id = cluster.members([n for n in cluster.nodes if n is not node])["members"][node.name]["id"]
     output = Runbook(cluster, "rebuild", node, NAME=node.name, CONFIG=node.config_path).run()
     assert f"removed  {node.name} ({old_id})" in output
-    assert cluster.members()["members"][node.name]["id"] != old_id
+    assert cluster.members([node])["members"][node.name]["id"] != old_id
     assert cluster.get("before", nodes=[node]) == "1"
     zones_survivable(cluster, 1)
     cluster.still_serves()

@@ -55,6 +55,7 @@ def test_without_a_quorum_the_reachable_node_reports_what_it_knows(cluster):
     cluster.put("a", "1")
     assert "notice    n1 makes no backups" in wait_healthy(cluster)
     survivor, dead, hung = cluster.nodes
+    assert cluster.get("a", nodes=[survivor]) == "1"  # so its revision no longer changes
     revision = survivor.status().header.revision
     dead.kill()
     hung.process.send_signal(signal.SIGSTOP)
@@ -89,7 +90,8 @@ def test_the_first_report_of_a_new_leader(tmp_path):
         cluster.start()
         old, others = cluster.wait_leader(), cluster.followers()
         old.kill()
-        members = wait_for(lambda: (found := cluster.members(others)["members"])[old.name]["up"] is False and found,
+        # Only the node whose metrics are checked below, because the report may reach the other one first.
+        members = wait_for(lambda: (found := cluster.members(others[:1])["members"])[old.name]["up"] is False and found,
                            "the old leader to be reported as down")
         assert all(members[node.name]["up"] for node in others)
         assert members[old.name]["lag_entries"] is None

@@ -147,6 +147,7 @@ def test_a_rebuilt_node_never_follows_its_initial_policy(protected):
 
 def firing(node, tmp_path, kinds):
     """Asserts that the node's metrics fire StrongroomActionPending for exactly these kinds."""
+    wait_for(lambda: node.cluster.can_read(node), f"{node.name} to apply what another node has acknowledged")
     samples = re.findall(r"(?m)^(strongroom_(?:pending_actions|node_info))\{(.*)\} (\S+)$", page(node, "metrics"))
     (tmp_path / "alert").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
         "interval": "1m",
@@ -224,6 +225,8 @@ def test_applying_is_declarative_idempotent_and_audited(protected):
     pending = run(cluster, "policy", "apply", path)[0]["pending"]
     assert run(cluster, "policy", "apply", path)[0]["pending"] == pending
     run(cluster, "pending", "confirm", pending, client="officer")
+    # The command waits only for the node that it called.
+    wait_for(lambda: all(node.policy_version() == 3 for node in cluster.nodes), "all nodes to follow the policy")
     run(cluster, "user", "add", "anna", env={"STRONGROOM_NEW_PASSWORD": "xK3-vvq9z"})
 
     leader, follower = cluster.wait_leader(), cluster.followers()

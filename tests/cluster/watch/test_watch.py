@@ -139,7 +139,8 @@ def test_compacted(shared):
     last = shared.etcdctl_json("put", "cw", "2")["header"]["revision"]
     shared.etcdctl("compaction", str(last))
     for node in shared.nodes:
-        wait_for(lambda node=node: node.status().header.revision >= last, "the node to catch up")
+        # A compaction has no revision of its own. A linearizable read shows that the node has applied it.
+        wait_for(lambda node=node: shared.can_read(node), "the node to apply the compaction")
         watch = Watch(node, key=b"cw", start_revision=first)
         assert watch.next().created
         canceled = watch.next()
