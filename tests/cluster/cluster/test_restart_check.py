@@ -2,6 +2,7 @@
 """Tests that a running node detects that it could not restart, and that --check agrees with a real start."""
 
 import fcntl
+import re
 import shutil
 import signal
 import subprocess
@@ -54,7 +55,7 @@ def contents(node):
 
 
 @pytest.mark.parametrize("script, code, reason", [
-    ("rm -rf ../moved; mv $PWD ../moved; rm -rf ../moved", 4, "was removed"),
+    ("rm -rf ../moved; mv $PWD ../moved; rm -rf ../moved", 4, "data_dir changed|was removed|is missing"),  # the scrub may be first
     ("rm -rf ../moved; mv $PWD ../moved; cp -a ../moved $PWD", 4, "was removed, replaced, or unmounted"),
     ("rm state/data.mdb", 4, "data.mdb was removed"),
     ("printf x | dd of=keyring bs=1 seek=3 conv=notrunc", 4, "keyring was modified"),
@@ -65,7 +66,7 @@ def test_a_node_stops_when_its_files_are_lost(node, script, code, reason):
     node.cluster.start()
     change(node, script)
     assert node.wait_exit() == code
-    assert any("level=fatal" in line and reason in line for line in node.log().splitlines())
+    assert re.search(f"level=fatal.*({reason})", node.log()), node.log()
 
 
 def test_a_node_spares_the_subject_keys_of_a_directory_that_replaced_its_own(node):
