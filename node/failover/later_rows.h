@@ -6,7 +6,7 @@
  * revocations. If it were promoted as it is, it would erase a held person. So the source of a
  * promotion reads every target of its policy, and of any later policy that it finds there.
  *
- * That happens twice. The command first asks for the losses, so that the operator can accept them
+ * That happens twice. The command first requests the losses, so that the operator can accept them
  * before anything changes. The source reads again when its log is final, and installs that result.
  */
 #ifndef SR_NODE_FAILOVER_LATER_ROWS_H

@@ -113,8 +113,8 @@ static int call_members(struct promote *promote, const struct sr_failover_step *
 
 /* Returns the source whose losses need consent before @step, or NULL. One that does not respond
  * starts no cluster. A rehearsal stops no other cluster, so it only reports its losses. */
-static struct survey_peer *source_to_ask(struct promote *promote,
-                                         const struct sr_failover_step *step)
+static struct survey_peer *source_to_query(struct promote *promote,
+                                           const struct sr_failover_step *step)
 {
     if (step->action != SR_FAILOVER_CALL || step->request.decision == NULL ||
         promote->run.is_rehearsal || promote->consent_cluster == step->request.cluster_id) {
@@ -137,14 +137,14 @@ static int get_consent(struct promote *promote, struct survey_peer *source,
                                           .reason = "the source is reading the backup targets"};
         return EXIT_DONE;
     }
-    uint64_t asked_ms = sr_clock_monotonic_ms();
+    uint64_t prompted_ms = sr_clock_monotonic_ms();
     if (promote_get_consent(&promote->losses, response, option_text(ctx, "--accept", NULL),
                             &ctx->err) != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md", "%s",
                               ctx->err.text);
     }
     promote->consent_cluster = step->request.cluster_id;
-    promote->limit_ms += sr_clock_monotonic_ms() - asked_ms;
+    promote->limit_ms += sr_clock_monotonic_ms() - prompted_ms;
     if (response->n_losses > 0) { /* the statuses may have become too old at the terminal */
         *step = (struct sr_failover_step){.action = SR_FAILOVER_WAIT, .reason = step->reason};
     }
@@ -224,7 +224,7 @@ static int next_step(struct promote *promote, struct sr_failover_step *ret)
     struct sr_failover_progress before = promote->run.progress;
     sr_arena_reset(&promote->arena);
     *ret = sr_failover_plan(&promote->run, &promote->survey.result, &promote->arena);
-    struct survey_peer *source = source_to_ask(promote, ret);
+    struct survey_peer *source = source_to_query(promote, ret);
     int code = source != NULL ? get_consent(promote, source, ret) : EXIT_DONE;
     if (source != NULL && ret->action == SR_FAILOVER_WAIT) {
         /* The plan has taken its call for made, and would give up on a member too early. */

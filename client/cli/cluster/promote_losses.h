@@ -16,7 +16,7 @@
 /* The new cluster would reject the command before it could report the result. */
 #define PROMOTE_REVOKED_TEXT "the backups show that this certificate has been revoked: use another"
 
-/* Asks @source what the backups have. Returns the response, which is valid until the next survey,
+/* Makes @source read the backups. Returns the response, which is valid until the next survey,
  * or NULL with source->err set. After a timeout, the node continues, so call again with the same
  * @run_id. */
 const Strongroom__V1__FailoverReadResponse *promote_read_backups(struct survey_peer *source,

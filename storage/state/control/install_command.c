@@ -114,6 +114,12 @@ static bool follows_promotion(struct sr_store *store)
            promotion->term == store->apply.term && membership->merge == NULL;
 }
 
+static int check_lists(const Strongroom__ControlInstall *request, struct sr_err *err)
+{
+    SR_TRY(sr_control_rows_check(sr_bytes_from(request->rows), err));
+    return sr_control_rows_check(sr_bytes_from(request->replaced), err);
+}
+
 /* SR_FORMAT must stop this node, because a member of a later version applies those rows. */
 static int check(struct sr_store *store, const Strongroom__ControlInstall *request,
                  enum sr_api_error *ret_error, struct sr_err *err)
@@ -123,10 +129,7 @@ static int check(struct sr_store *store, const Strongroom__ControlInstall *reque
     for (size_t i = 0; is_valid && i < request->n_losses; i++) {
         is_valid = strlen(request->losses[i]) < SR_ERR_TEXT_MAX;
     }
-    int status = is_valid ? sr_control_rows_check(sr_bytes_from(request->rows), err) : SR_CORRUPT;
-    if (status == SR_OK) {
-        status = sr_control_rows_check(sr_bytes_from(request->replaced), err);
-    }
+    int status = is_valid ? check_lists(request, err) : SR_CORRUPT;
     *ret_error = status == SR_OK ? SR_API_NONE : SR_API_MEMBER_INVALID;
     return status == SR_FORMAT ? status : SR_OK;
 }
@@ -162,7 +165,7 @@ static int audit_losses(struct sr_control_install *install, struct sr_err *err)
 /* A promoted cluster keeps its state, so its leader does not apply the policy again, as the first
  * leader of a restored one does. @before is the state that the install has replaced. */
 static int apply_policy_effects(struct sr_control_install *install, struct sr_change *change,
-                                Strongroom__Command command,
+                                const Strongroom__Command *command,
                                 const Strongroom__V1__PolicyState *before, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *after =
@@ -180,9 +183,12 @@ static int apply_policy_effects(struct sr_control_install *install, struct sr_ch
     }
     Strongroom__V1__PolicyChange policy = STRONGROOM__V1__POLICY_CHANGE__INIT;
     policy.random = (ProtobufCBinaryData){SR_POLICY_RANDOM_BYTES, (uint8_t *)random};
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
-    command.policy = &policy;
-    return sr_policy_apply_effects(change, &command, &from, sr_policy_current(install->store), err);
+    Strongroom__Command as_policy = SR_COMMAND(POLICY, policy, &policy);
+    as_policy.actor = command->actor;
+    as_policy.client = command->client;
+    as_policy.wall_ms = command->wall_ms;
+    return sr_policy_apply_effects(change, &as_policy, &from, sr_policy_current(install->store),
+                                   err);
 }
 
 /* The command that promotes gets the result from the status of the leader. */
@@ -222,7 +228,7 @@ static int run_steps(struct sr_change *change, const Strongroom__Command *comman
     memcpy(install->seed, request->random.data, sizeof(install->seed));
     SR_TRY(audit_start(install, err));
     SR_TRY(sr_control_install_rules(install, store, err));
-    SR_TRY(apply_policy_effects(install, change, *command, before, err));
+    SR_TRY(apply_policy_effects(install, change, command, before, err));
     if (is_audited(store)) { /* the later policy may have enabled that */
         origin.operation = OPERATION;
     }

@@ -133,7 +133,7 @@ def test_backup_create_works_through_any_node(backup_cluster):
     backups.wait_full_backups(1)
     for node in cluster.nodes:  # any node accepts the request, including the leader
         made = len(backups.list())
-        # Each node answers from its own catalog, which may lag.
+        # Each node responds from its own catalog, which may lag.
         wait_for(lambda: len(backups.command("list", nodes=[node])) == made, f"{node.name} to list the earlier backups")
         output = cluster.strongroom("backup", "create", nodes=[node]).stdout
         found = backups.wait_full_backups(made + 1)

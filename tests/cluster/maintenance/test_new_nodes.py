@@ -24,7 +24,7 @@ def test_replace_and_add_nodes_under_load(installed, tmp_path):
     n1, n2, n3 = installed.nodes
     installed.strongroom("cluster", "move-leader", "n1")
     n3.lose()
-    for node in n1, n2:  # either may be asked whether n3 is running
+    for node in n1, n2:  # either may have to decide whether n3 is running
         wait_for(lambda node=node: installed.members([node])["members"]["n3"]["up"] is False, f"{node.name} to report n3 as down")
     with Load([n1, n2], writers=2, readers=1, pause_s=0.02) as load:
         n4 = installed.machine("n4")

@@ -20,7 +20,7 @@ class Interceptor(grpc.GenericRpcHandler, contextlib.AbstractContextManager):
     def __init__(self, node):
         self.requests = []
         self.on_request = lambda request: None  # may block
-        # Calls overlap, for example with discovery, so the last of `requests` need not be the one that is answered.
+        # Calls overlap, for example with discovery, so the last of `requests` need not be that of this response.
         self.on_response = lambda request, message, context: None  # may call context.abort
         self.channel = node.channel(client="app")
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(32), [self],
