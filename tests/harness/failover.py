@@ -9,6 +9,7 @@ import subprocess
 import time
 
 from harness import messages
+from harness.backup.takeover import digest_of
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 STATUS, PROPOSAL, DECISION, APPROVAL = range(4)  # enum sr_statement_kind
@@ -21,14 +22,18 @@ def second_certificate(cluster, name="approver"):
     return "--second-cert", cluster.pki.path(f"{name}.crt"), "--second-key", cluster.pki.path(f"{name}.key")
 
 
-def promote(cluster, *options, nodes=None, client="failover"):
+def promote(cluster, *options, nodes=None, client="failover", loss=None):
     """Runs `strongroom cluster promote` at the standbys, or at nodes, and returns its result. Adds a second certificate
-    if an option needs one."""
+    if an option needs one. With loss, the command must first list a loss with that text, which is then accepted."""
     if {"--force", "--i-know-they-are-gone"} & set(options) and "--second-cert" not in options:
         options += second_certificate(cluster)
-    done = cluster.strongroom("cluster", "promote", "--json", "--wait-timeout", str(WAIT_TIMEOUT_S - 5), *options,
-                              nodes=nodes or cluster.secondary, client=client)
-    return json.loads(done.stdout)
+
+    def run(*more, check=True):
+        return cluster.strongroom("cluster", "promote", "--json", "--wait-timeout", str(WAIT_TIMEOUT_S - 5), *options, *more,
+                                  nodes=nodes or cluster.secondary, client=client, check=check)
+
+    done = run("--accept", digest_of(run(check=False), loss)) if loss else run()
+    return json.loads(done.stdout.splitlines()[-1])
 
 
 def rejected_promotion(cluster, *options, nodes=None, client="failover"):

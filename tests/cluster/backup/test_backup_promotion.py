@@ -12,7 +12,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.restore import BackedUpCluster, listing
-from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.backup.takeover import JUST_STOPPED, UNREADABLE_BACKUPS, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, method, put, record_wipes, records, wait_complete
 from harness.erasure.investigator import Investigator
@@ -128,6 +128,8 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     assert standby.stop() == 0
     cluster.strongroom("key", "rotate", "backup", nodes=[primary])
     assert (len(catalog(primary).retired_keys), catalog(primary).unconfirmed_keys) == (2, 1)
+    wait_for(lambda: cluster.strongroom("backup", "create", nodes=[primary], check=False).returncode == 0,
+             "a backup that the standby cannot decrypt")
 
     # The two can no longer reach each other.
     standby.peer_port = free_port()
@@ -135,7 +137,7 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     standby.write_config()
     standby.start()
     wait_for(standby.status, "the standby to start")
-    promote(cluster, "--force", "--i-know-they-are-gone")
+    promote(cluster, "--force", "--i-know-they-are-gone", loss=UNREADABLE_BACKUPS)
     assert primary.wait_exit() == EXIT_SUPERSEDED and "has taken over" in primary.log()
 
     # A recovered cluster knows both as predecessors, but has no lineage that an old member could follow.

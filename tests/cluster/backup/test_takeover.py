@@ -14,7 +14,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, accept_losses, losses
+from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, UNREACHABLE_TARGET, accept_losses, losses
 from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
 from harness.failover import EXIT_SUPERSEDED, lose, promote, replicate, wait_leaderless
 
@@ -175,7 +175,7 @@ def test_of_a_restore_and_a_promotion_only_the_later_one_keeps_running(site):
     with unreachable(site.target):  # so the regions do not see each other
         standby.start()
         wait_leaderless([standby])
-        promote(site.cluster)
+        promote(site.cluster, loss=UNREACHABLE_TARGET)
         wait_for(lambda: can_write(standby), "the promoted cluster")
     assert restored.nodes[0].wait_exit() == EXIT_SUPERSEDED
     site.cluster.nodes = [standby]

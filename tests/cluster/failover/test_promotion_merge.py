@@ -13,7 +13,7 @@ from harness import failover
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import UNREADABLE_BACKUPS, digest_of, losses, wait_announced
+from harness.backup.takeover import UNREACHABLE_TARGET, UNREADABLE_BACKUPS, digest_of, losses, wait_announced
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json
 from harness.consistency import checks
@@ -22,7 +22,6 @@ from harness.settings import reload
 
 NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
 EMPTY = "has none of the backups"
-UNREACHABLE = "cannot be read: any later changes"
 
 
 @pytest.fixture
@@ -156,7 +155,7 @@ def test_a_target_that_cannot_be_read_needs_consent(site):
     site.first.kill()
     start_standbys(site)
     with unreachable(site.target):
-        assert [UNREACHABLE in loss["text"] for loss in dry_run(site)["losses"]] == [True]
+        assert [UNREACHABLE_TARGET in loss["text"] for loss in dry_run(site)["losses"]] == [True]
         assert "need your consent" in promote(site, "--dry-run").stdout
         rejected = promote(site)
         assert not failover.step(site.standbys[0], "Status").detached
@@ -166,9 +165,9 @@ def test_a_target_that_cannot_be_read_needs_consent(site):
         assert EMPTY in losses(promote(site))[0]
         site.target.rmdir()
 
-        done = promote(site, "--accept", digest_of(rejected, UNREACHABLE))
+        done = promote(site, "--accept", digest_of(rejected, UNREACHABLE_TARGET))
         assert done.returncode == 0, done.stderr
-    assert any(UNREACHABLE in detail for detail in merge_entries(cluster))
+    assert any(UNREACHABLE_TARGET in detail for detail in merge_entries(cluster))
 
 
 def test_a_corrupt_later_backup_is_a_loss_and_the_others_are_merged(site):
@@ -184,8 +183,8 @@ def test_a_corrupt_later_backup_is_a_loss_and_the_others_are_merged(site):
     start_standbys(site)
     for archive in set(site.target.glob("*/incremental/*.sra")) - earlier:
         archive.unlink()
-    done = promote(site, "--accept", digest_of(promote(site), UNREADABLE_BACKUPS))
-    assert done.returncode == 0 and holds(cluster) == ["person/1/"], done.stderr
+    failover.promote(cluster, loss=UNREADABLE_BACKUPS)
+    assert holds(cluster) == ["person/1/"]
 
 
 def test_the_changes_before_an_unreadable_full_backup_are_merged(site):
@@ -199,8 +198,8 @@ def test_the_changes_before_an_unreadable_full_backup_are_merged(site):
     wait_for(lambda: set(site.target.glob("*/full/*.srm")) - earlier, "a full backup with the new secret")
     site.first.kill()
     start_standbys(site)
-    done = promote(site, "--accept", digest_of(promote(site), UNREADABLE_BACKUPS))
-    assert done.returncode == 0 and holds(cluster) == ["person/1/"], done.stderr
+    failover.promote(cluster, loss=UNREADABLE_BACKUPS)
+    assert holds(cluster) == ["person/1/"]
 
 
 def log_in(node, name, password):
@@ -268,4 +267,4 @@ def test_a_loss_after_the_consent_is_reported(site):
     shutil.rmtree(site.target)
     failover.call(standby, "Promote", decision)
     done = promote(site)
-    assert done.returncode == 0 and UNREACHABLE in done.stderr
+    assert done.returncode == 0 and UNREACHABLE_TARGET in done.stderr

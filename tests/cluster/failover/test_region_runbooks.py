@@ -9,8 +9,10 @@ import shutil
 import pytest
 
 from harness import members
+from harness.admin import wait_durable
 from harness.backup.disasters import recover, rejoin, restore, undo_takeover
 from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import wait_announced
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.failover import EXIT_SUPERSEDED, lose, promote, rejected_promotion, replicate, step, wait_leaderless, writes
@@ -89,11 +91,19 @@ def fail_over_and_back(cluster, number):
     switch_over(cluster, failback, "primary")
 
 
+def start_cluster(deployment):
+    """A promotion lists a target that has nothing of the cluster yet as a loss."""
+    deployment.cluster.start()
+    if deployment.nodes[0].backup:
+        wait_announced(deployment.target, deployment.nodes[0].stored_cluster_id())
+    return deployment.cluster
+
+
 def start(make, layout):
     deployment = make(*LAYOUTS[layout])
     cluster = deployment.cluster
     assert [node.run_once("--check").returncode for node in cluster.nodes] == [0] * len(cluster.nodes)
-    cluster.start()
+    start_cluster(deployment)
     cluster.secondary = [node for node in cluster.nodes if node.region == "secondary"]
     if not cluster.secondary:
         cluster.pki.client("failover")
@@ -207,9 +217,10 @@ def test_a_promotion_is_undone_twice_and_only_its_own_members_stop(make, layout)
 
 
 def test_the_operator_chooses_if_another_region_is_ahead(make):
-    cluster = make(["primary"], ["secondary", "secondary", "third"]).cluster
+    cluster = start_cluster(make(["primary"], ["secondary", "secondary", "third"]))
     n1, s1, s2, s3 = cluster.nodes
-    cluster.start()
+    for node in s1, s2:  # after a crash, a standby needs the backup secret in its flushed state to read the target
+        wait_durable(node)
     lose([s1, s2])
     put(n1, b"late", b"1")
     replicate(cluster, [s3])
@@ -219,7 +230,8 @@ def test_the_operator_chooses_if_another_region_is_ahead(make):
     wait_leaderless([s1, s2, s3])
     assert "--region. It is third" in promote(cluster, "--dry-run", nodes=[s1])["obstacle"]
     assert "--region. It is third" in rejected_promotion(cluster, nodes=[s1])
-    assert promote(cluster, "--dry-run", "--region", "secondary", nodes=[s1])["obstacle"] is None
+    plan = promote(cluster, "--dry-run", "--region", "secondary", nodes=[s1])
+    assert plan["obstacle"] is None, plan
     promote(cluster, "--region", "third", nodes=[s1])
     for node in s1, s2:
         cluster.strongroom("member", "wait", node.name, nodes=[s3])
@@ -228,9 +240,8 @@ def test_the_operator_chooses_if_another_region_is_ahead(make):
 
 
 def test_a_promotion_explains_that_a_standby_missed_a_switchover(make):
-    cluster = make(["primary"], ["secondary", "third"]).cluster
+    cluster = start_cluster(make(["primary"], ["secondary", "third"]))
     n1, s1, s2 = cluster.nodes
-    cluster.start()
     assert s2.stop() == 0
     cluster.strongroom("cluster", "switchover", "--region", "secondary")
     put(s1, b"late", b"1")
