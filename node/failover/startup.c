@@ -53,6 +53,8 @@ static bool is_source(const struct sr_datadir *dir, const struct sr_failover_sto
 static int read_backups(const struct sr_later_rows_options *options, struct sr_later_rows **ret,
                         struct sr_err *err)
 {
+    sr_log(SR_LOG_INFO, "failover", "reading the backups before starting the new cluster",
+           "committed_index=%" PRIu64, options->committed_index);
     SR_TRY(sr_later_rows_read(options, ret, err));
     SR_TRY(sr_later_rows_find_erased(*ret, options->store, err));
     for (size_t i = 0; i < (*ret)->loss_count; i++) {

@@ -89,8 +89,10 @@ int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_cha
     SR_AUTO_PTR(sr_control_install_close)
     struct sr_control_install *install =
         install_of(store, sr_buf_bytes(&changes->rows), sr_buf_bytes(&changes->replaced));
-    return sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects,
-                                  err);
+    int status =
+        sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects, err);
+    sr_view_end(sr_writer_view(store)); /* no entry is published, which would end it */
+    return status;
 }
 
 void sr_control_changes_close(struct sr_control_changes *changes)

@@ -3,14 +3,15 @@
  * Repeats the erasures, the requests for them, and the cancellations that other sources have.
  *
  *   1. add the subject patterns that those rows name;
- *   2. erase: the row has only the subject's ID, so the records are scanned for its prefix. In a
+ *   2. show each subject whose erasure was canceled;
+ *   3. erase: the row has only the subject's ID, so the records are scanned for its prefix. In a
  *      promotion, the source has done that;
- *   3. hide or show each subject, as its newer row requires.
+ *   4. hide each subject that has a newer request.
  *
  * A row that is newer than the store's own is also newer than all of its records, unless the two
  * histories have diverged. So a person who has returned after an erasure keeps the new records.
  *
- * A legal hold prevents steps 2 and 3 for its subject, as it does in a running cluster: records
+ * A legal hold prevents steps 3 and 4 for its subject, as it does in a running cluster: records
  * that were kept can still be erased, but erased ones cannot be kept. That does not apply to an
  * erasure that the hold's cluster had already carried out.
  */
@@ -75,14 +76,10 @@ static void request_close(struct request *request)
     (void)sr_cost_end(&request->cost);
 }
 
-/* Whether @request may run. All requests of a promotion are in one log entry, whose changes stay in
- * memory until it ends. */
-static bool may_run(const struct sr_control_install *install, struct request *request)
+/* All requests of a promotion are in one log entry, whose changes stay in memory until it ends. */
+static bool is_over_budget(const struct sr_control_install *install)
 {
-    if (install->command != NULL && install->cost > SR_PROMOTION_COST_MAX) {
-        request->error = SR_API_TOO_EXPENSIVE;
-    }
-    return request->error == SR_API_NONE;
+    return install->command != NULL && install->cost > SR_PROMOTION_COST_MAX;
 }
 
 /* @what is as for sr_control_install_omit. */
@@ -109,10 +106,8 @@ static int hide(struct sr_control_install *install, const Strongroom__HiddenSubj
     request.message.grace_period_ms = hidden->grace_period_ms > 0 ? hidden->grace_period_ms : 1;
     request.message.checked_ms = install->origin->time_ms;
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, &request.message);
-    if (may_run(install, &request)) {
-        SR_TRY(sr_erasure_apply(&request.change, &command, hidden->time_ms, &(struct sr_reply){0},
-                                &request.error, err));
-    }
+    SR_TRY(sr_erasure_apply(&request.change, &command, hidden->time_ms, &(struct sr_reply){0},
+                            &request.error, err));
     return finish_request(install, &request, "erasure request", err);
 }
 
@@ -121,10 +116,8 @@ static int cancel(struct sr_control_install *install, struct sr_bytes prefix, st
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, prefix);
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CANCEL, cancel, &request.message);
-    if (may_run(install, &request)) {
-        SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
-                                &(struct sr_reply){0}, &request.error, err));
-    }
+    SR_TRY(sr_erasure_apply(&request.change, &command, install->origin->time_ms,
+                            &(struct sr_reply){0}, &request.error, err));
     return finish_request(install, &request, "cancellation", err);
 }
 
@@ -144,10 +137,8 @@ static int erase(struct sr_control_install *install, const struct sr_control_row
     SR_AUTO(request_close) struct request request = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     request_open(&request, install, prefix);
-    if (may_run(install, &request)) {
-        SR_TRY(sr_erasure_repeat(&request.change, row->id + 1, &request.message,
-                                 install->origin->time_ms, &request.error, err));
-    }
+    SR_TRY(sr_erasure_repeat(&request.change, row->id + 1, &request.message,
+                             install->origin->time_ms, &request.error, err));
     if (request.error == SR_API_NONE && prefix.size > 0) {
         sr_audit_keys_add_prefix(&keys, SR_AUDIT_DELETE, prefix);
         SR_TRY(sr_audit_record_deletion(install->store, install->origin, "erased",
@@ -383,7 +374,9 @@ static int erase_unless_held(struct sr_control_install *install, const struct sr
     bool is_held = false;
     SR_TRY(is_prevented(install, row, &is_held, err));
     if (!is_held) {
-        return erase(install, row, prefix, err);
+        return is_over_budget(install)
+                   ? sr_control_install_omit(install, SR_LIMIT, "erasure", prefix, err)
+                   : erase(install, row, prefix, err);
     }
     /* A held subject comes here again without its prefix, and is reported only once. */
     return prefix.size > 0 ? keep_held(install, prefix, err) : SR_OK;
@@ -432,6 +425,18 @@ static bool is_same_request(const struct sr_control_install *install, uint32_t r
     return is_same;
 }
 
+/* @row is as for show. */
+static int show_within_budget(struct sr_control_install *install, uint32_t row, struct sr_err *err)
+{
+    if (!is_over_budget(install)) {
+        return show(install, row, err);
+    }
+    const struct sr_hidden_subject *hidden = sr_subjects_row_hidden(install->store->subjects, row);
+    int status = sr_control_install_omit(install, SR_LIMIT, "cancellation", hidden->prefix, err);
+    sr_hidden_subject_unref(hidden);
+    return status;
+}
+
 /* A held subject is left to sr_control_show_held_subjects. A missing pattern has been reported. */
 static int install_hidden(struct sr_control_install *install, const struct sr_control_row *row,
                           struct sr_err *err)
@@ -439,7 +444,7 @@ static int install_hidden(struct sr_control_install *install, const struct sr_co
     struct sr_subject_info info = info_of(install, row);
     Strongroom__ControlValue *value = NULL;
     if (row->value.size == 0) {
-        return info.is_hidden ? show(install, info.row, err) : SR_OK;
+        return info.is_hidden ? show_within_budget(install, info.row, err) : SR_OK;
     }
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
@@ -448,10 +453,39 @@ static int install_hidden(struct sr_control_install *install, const struct sr_co
         (info.is_hidden && is_same_request(install, info.row, request))) {
         return SR_OK;
     }
+    /* Once for both steps, or a subject that is hidden in both histories could become visible. */
+    if (is_over_budget(install)) {
+        return sr_control_install_omit(install, SR_LIMIT, "erasure request",
+                                       sr_bytes_from(request->subject), err);
+    }
     if (info.is_hidden) {
         SR_TRY(show(install, info.row, err));
     }
     return hide(install, request, err);
+}
+
+/* An erasure removes the request too, so a tombstone alone does not show a cancellation. */
+static bool is_cancellation(const struct sr_control_install *install,
+                            const struct sr_control_row *hidden)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(ERASURE)};
+    memcpy(id + 1, hidden->id + 1, SR_SUBJECT_ID_BYTES);
+    return hidden->value.size == 0 && sr_control_index_find(&install->newer, id) == NULL;
+}
+
+/* Installs the rows of hidden subjects that are @cancellations, or the others. */
+static int install_hidden_rows(struct sr_control_install *install, struct sr_keys_point keys,
+                               bool cancellations, struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(HIDDEN));
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct sr_control_row *row = &rows.list[i];
+        if (!is_in_keys(row, keys) && is_cancellation(install, row) == cancellations) {
+            SR_TRY(install_hidden(install, row, err));
+        }
+    }
+    return SR_OK;
 }
 
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
@@ -467,14 +501,10 @@ int sr_control_install_subjects(struct sr_control_install *install, struct sr_ke
         return SR_OK;
     }
     SR_TRY(configure(install, NULL, err));
+    /* Cancellations get the budget first. Without one, a person would be erased by mistake. */
+    SR_TRY(install_hidden_rows(install, keys, true, err));
     SR_TRY(install_erasures(install, keys, err));
-    struct sr_control_rows rows =
-        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(HIDDEN));
-    for (size_t i = 0; i < rows.count; i++) {
-        SR_TRY(is_in_keys(&rows.list[i], keys) ? SR_OK
-                                               : install_hidden(install, &rows.list[i], err));
-    }
-    return SR_OK;
+    return install_hidden_rows(install, keys, false, err);
 }
 
 int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err)
