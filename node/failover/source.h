@@ -20,8 +20,7 @@ struct sr_failover_storage {
 };
 
 /* Appends the last promotion of @lineage to the log, which ends at its last_index. The same entry
- * installs
- * @later, unless that is NULL. @client is as in a Command. Fails as the log. */
+ * installs @later, unless that is NULL. @client is as in a Command. Fails as the log. */
 int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Lineage *lineage,
                     ProtobufCBinaryData client, struct sr_later_rows *later, struct sr_err *err);
 /* If the log ends with a promotion of the cluster @cluster_id by the member @self, adds its Raft
