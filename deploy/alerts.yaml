@@ -131,6 +131,14 @@ groups:
           summary: Recent writes are not backed up.
           description: "{{ $labels.target }} is missing the writes to {{ $labels.cluster }} of the last {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroombackuplate"
+      - alert: StrongroomBackupLate
+        # The comparison is with an earlier index, because a witness is always slightly behind while changes keep arriving.
+        expr: max by (cluster, cluster_id, kind, witness) ((strongroom_access_witnessed_index < on (job, instance) group_left () (strongroom_access_change_index offset 5m)) * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)
+        labels: {severity: warning, condition: access}
+        annotations:
+          summary: A takeover could undo a change of access.
+          description: "The {{ $labels.kind }} {{ $labels.witness }} of {{ $labels.cluster }} has lacked a change of access for 5 minutes."
+          runbook_url: "docs/operations/alerts.md#strongroombackuplate"
       - alert: StrongroomBackupFailing
         expr: sum by (cluster, cluster_id, member, target, type, reason) (increase(strongroom_backup_failures_total[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 5
         labels: {severity: warning, condition: errors}
@@ -294,6 +302,14 @@ groups:
         annotations:
           summary: Keys cannot be destroyed at a target.
           description: "{{ $labels.cluster }} cannot complete any erasure."
+          runbook_url: "docs/operations/alerts.md#strongroomerasureincomplete"
+      - alert: StrongroomErasureIncomplete
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_remainder_unread * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
+        for: 15m
+        labels: {severity: warning, condition: remainder}
+        annotations:
+          summary: Erasures and purges wait for unread backups of a superseded cluster.
+          description: "{{ $labels.target }} may have legal holds that {{ $labels.cluster }} lacks."
           runbook_url: "docs/operations/alerts.md#strongroomerasureincomplete"
       - alert: StrongroomKeyOverdue
         expr: strongroom_key_overdue * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0

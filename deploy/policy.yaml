@@ -130,7 +130,7 @@ erasure:
   subjects: [] # such as ["person/*/"]
   # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
   # cluster.administrators confirms. Until then the erasure can be canceled. A policy that weakens protection and
-  # `backup adopt` with --retire or --force wait in the same way. With 0, one administrator can change any
+  # `backup discard` wait in the same way. With 0, one administrator can change any
   # setting, and make all backups of all subjects unreadable in seconds.
   grace_period: 7d
 

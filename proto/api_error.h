@@ -276,6 +276,11 @@ enum sr_grpc_code {
       "strongroom: too many legal holds: release some, or shorten their reasons")                  \
     X(HOLD_NAME, INVALID_ARGUMENT,                                                                 \
       "strongroom: a hold or a purge takes a name of at most 4096 bytes, not a pattern")           \
+    X(REMAINDER_UNREAD, FAILED_PRECONDITION,                                                       \
+      "strongroom: backups of a superseded cluster may have legal holds that this cluster lacks: " \
+      "see `strongroom backup status`")                                                            \
+    X(NO_REMAINDER, NOT_FOUND,                                                                     \
+      "strongroom: cluster_id: no target has a remainder of this cluster")                         \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

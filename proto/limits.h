@@ -302,6 +302,13 @@
 #define SR_TAKEOVER_SIGNATURES_MAX 4
 /* The later clusters that a restore or a recovery records as former key holders. */
 #define SR_ABANDONED_CLUSTERS_MAX 64
+/* Entries of BackupCatalog.superseded, for all targets together. */
+#define SR_SUPERSEDED_MAX 128
+/* Entries of BackupCatalog.inherited. Beyond it, the oldest are forgotten, and their backups become
+ * remainders again. */
+#define SR_INHERITED_MAX 256
+/* Subject IDs in one ResolveRequest. */
+#define SR_RESOLVE_IDS_MAX 4096
 /* Client URLs of one member. */
 #define SR_CLIENT_URLS_MAX 16
 /* IDs of removed members that are kept in order to notify them of their removal. Older ones are

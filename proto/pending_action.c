@@ -9,8 +9,8 @@ struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *act
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
         return (struct sr_action_kind){"policy", "weaken the policy"};
-    case SR_ACTION_KIND(ADOPTION):
-        return (struct sr_action_kind){"adoption", "delete data of another cluster"};
+    case SR_ACTION_KIND(DISCARD):
+        return (struct sr_action_kind){"discard", "discard the remainder of a superseded cluster"};
     case SR_ACTION_KIND(DROP_INDEX):
         return (struct sr_action_kind){"drop", "drop a unique index"};
     case SR_ACTION_KIND(RELEASE_HOLD):
@@ -27,12 +27,8 @@ void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct
 {
     sr_buf_append_u8(out, (uint8_t)action->kind_case);
     switch (action->kind_case) {
-    case SR_ACTION_KIND(ADOPTION):
-        sr_buf_append_u8(out, action->adoption->retire != 0);
-        sr_buf_append_u8(out, action->adoption->forced != 0);
-        for (size_t i = 0; i < action->adoption->n_clusters; i++) {
-            sr_buf_append_u64(out, action->adoption->clusters[i]);
-        }
+    case SR_ACTION_KIND(DISCARD):
+        sr_buf_append_u64(out, action->discard->cluster_id);
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         sr_buf_append_text(out, action->drop_index);

@@ -25,7 +25,7 @@ struct sr_action_kind {
 struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *action);
 
 /* Appends to @out what identifies the object that @action changes: the number of its kind u8, and
- * its key, subject, index, or clusters. At most one action is pending for each object. */
+ * its key, subject, index, or cluster. At most one action is pending for each object. */
 void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct sr_buf *out);
 
 #endif

@@ -23,7 +23,7 @@ const struct command root_command =
 
 static const struct {
     const char *title;
-    const struct command *lists[16];
+    const struct command *lists[20];
 } sections[] = {
     {"Records",
      {kv_commands, find_commands, index_commands, history_commands, txn_commands, blob_commands,
@@ -31,8 +31,9 @@ static const struct {
       erase_commands, hold_commands}},
     {"Security",
      {policy_commands, default_policy_commands, pending_commands, dictionary_commands,
-      user_commands, role_commands, auth_commands, audit_commands, report_commands, keygen_commands,
-      rotation_commands, cert_commands, renew_commands}},
+      user_commands, role_commands, auth_commands, access_commands, access_merge_commands,
+      audit_commands, report_commands, keygen_commands, rotation_commands, cert_commands,
+      renew_commands}},
     {"Operations",
      {status_commands, member_commands, wait_commands, init_commands, reload_commands,
       seal_commands, drain_commands, switchover_commands, promote_commands, rehearsal_commands,

@@ -13,6 +13,7 @@
 #include "node/admin/status_page.h"
 #include "node/status/backups.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/backup/summary.h"
 
 struct view {
@@ -72,6 +73,8 @@ SR_FINDING_KIND(restore_test_overdue, SR_NOTICE,
                 "see StrongroomBackupUntested in docs/operations/alerts.md");
 SR_FINDING_KIND(audit_entries_missing, SR_WARNING,
                 "see StrongroomBackupMissing in docs/operations/alerts.md");
+SR_FINDING_KIND(remainder_unread, SR_WARNING, "see Remainders in docs/operations/takeovers.md");
+SR_FINDING_KIND(remainder_kept, SR_NOTICE, "see Remainders in docs/operations/takeovers.md");
 
 /* A rejected claim leaves no failure in the catalog. */
 static bool is_catalog_full(const Strongroom__BackupCatalog *catalog, const char *target)
@@ -143,6 +146,29 @@ static void check_segments(const struct sr_backup_target *target, struct sr_find
     }
 }
 
+/* A target that is not surveyed yet is failing, which has a finding of its own. */
+static void check_remainders(const Strongroom__BackupCatalog *catalog, const char *name,
+                             struct sr_findings *findings)
+{
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        const Strongroom__SupersededBackups *backups = catalog->superseded[i];
+        enum sr_remainder remainder = strcmp(backups->target, name) == 0
+                                          ? sr_backup_remainder(catalog, backups)
+                                          : SR_REMAINDER_NONE;
+        if (remainder == SR_REMAINDER_UNREAD) {
+            sr_findings_add(findings, &remainder_unread, name,
+                            "target %s has unread backups of a superseded cluster, so erasures and "
+                            "purges wait",
+                            name);
+        } else if (remainder == SR_REMAINDER_RECORDS) {
+            sr_findings_add(findings, &remainder_kept, name,
+                            "target %s has records of a superseded cluster that this one may lack, "
+                            "so no erasure completes",
+                            name);
+        }
+    }
+}
+
 void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings *findings)
 {
     struct view backup;
@@ -151,6 +177,7 @@ void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings 
             check_uploads(&backup, &backup.view.targets[i], findings);
             check_stored(&backup, backup.view.targets[i].name, findings);
             check_segments(&backup.view.targets[i], findings);
+            check_remainders(backup.catalog, backup.view.targets[i].name, findings);
         }
     } else if (backup.view.count == 0) {
         sr_findings_add(findings, &no_backups, "", "%s makes no backups", node->node_name);
@@ -181,6 +208,8 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
       "Whether the last check of the moved audit entries could not read the target.")              \
     X(PREFIX_CONFLICT, GAUGE, FULL, "backup_prefix_conflict",                                      \
       "Whether another cluster uses the default prefix, so that backups go to another one.")       \
+    X(UNREAD, GAUGE, TARGET, "backup_remainder_unread",                                            \
+      "Whether the target may have unread backups of a superseded cluster.")                       \
     X(TEST_LAST_SUCCESS, GAUGE, FULL, "restore_test_last_success_timestamp_seconds",               \
       "Time of the last successful restore test; 0 if none.")                                      \
     X(TEST_DURATION, GAUGE, FULL, "restore_test_duration_seconds",                                 \
@@ -234,6 +263,7 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
         target->segments == NULL ? -1 : (double)sr_gauge_read(&target->segments->failed);
     ret[PREFIX_CONFLICT] = sr_backup_prefix_id(backup->catalog, target->name, backup->cluster_id) !=
                            backup->cluster_id;
+    ret[UNREAD] = sr_backup_has_unread(backup->catalog, target->name);
     ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;
     ret[TEST_DURATION] = passed == NULL ? -1 : (double)passed->test_duration_ms / 1000;
     ret[TEST_RESULT] = tested == NULL ? -1 : tested->test_passed != 0;

@@ -7,8 +7,11 @@
 #include "node/admin/exposition.h"
 #include "node/admin/members_view.h"
 #include "node/admin/metrics_page.h"
+#include "node/backup/witnesses.h"
 #include "node/cluster/member_health.h"
 #include "proto/member.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/policy/policy_state.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
 
@@ -87,6 +90,32 @@ static void put_standby_lags(const struct sr_admin_members *view, struct sr_buf 
     }
 }
 
+/* The alert compares a witness with an earlier value of the first series. A flag would be set all
+ * the time while changes keep arriving. */
+static void put_witnesses(const struct sr_admin_options *node, const struct sr_admin_members *view,
+                          struct sr_buf *page)
+{
+    static const char name[] = "access_witnessed_index";
+    SR_AUTO(sr_policy_cache_close) struct sr_policy_cache policy = {0};
+    struct sr_witnesses witnesses;
+    sr_policy_cache_refresh(&policy, node->store);
+    sr_witnesses_collect(node->store, policy.version > 0 ? policy.policy.backup : NULL,
+                         view->progress, view->progress_count, &witnesses);
+    sr_exposition_single(page, "access_change_index",
+                         "Log index of the last change of users, the policy, holds, or erasures.",
+                         SR_FAMILY_GAUGE, (long long)sr_store_control_index(node->store));
+    sr_exposition_header(page, name,
+                         "Log index up to which this target or standby region has those changes.",
+                         SR_FAMILY_GAUGE);
+    for (size_t i = 0; i < witnesses.count; i++) {
+        SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
+        sr_labels_add(&labels, "kind", witnesses.list[i].is_region ? "region" : "target");
+        sr_labels_add(&labels, "witness", witnesses.list[i].name);
+        sr_exposition_integer(page, name, (const char *)labels.data,
+                              (long long)witnesses.list[i].index);
+    }
+}
+
 static void put_one(struct sr_buf *page, const struct sr_family *families, size_t count,
                     const void *object)
 {
@@ -105,6 +134,7 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
     put_column(&view, "member_lag_entries", "Log entries by which this member lags the leader.",
                LAG, page);
     put_standby_lags(&view, page);
+    put_witnesses(node, &view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);
     put_one(page, receiver_families, COUNT(receiver_families), node->snapshot_receiver);
     sr_admin_members_free(&view);

@@ -200,9 +200,9 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
 {
     static const char pending[] = "pending_actions";
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
-    long long adoptions = 0;
+    long long discards = 0;
     for (size_t i = 0; i < state->n_pending; i++) {
-        adoptions += state->pending[i]->kind_case == SR_ACTION_KIND(ADOPTION);
+        discards += state->pending[i]->kind_case == SR_ACTION_KIND(DISCARD);
     }
     sr_exposition_single(page, "policy_version", "Version of the policy that this node follows.",
                          SR_FAMILY_GAUGE,
@@ -210,9 +210,8 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_header(page, pending,
                          "Actions that wait for the grace period or for a second administrator.",
                          SR_FAMILY_GAUGE);
-    sr_exposition_integer(page, pending, "kind=\"policy\"",
-                          (long long)state->n_pending - adoptions);
-    sr_exposition_integer(page, pending, "kind=\"adoption\"", adoptions);
+    sr_exposition_integer(page, pending, "kind=\"policy\"", (long long)state->n_pending - discards);
+    sr_exposition_integer(page, pending, "kind=\"discard\"", discards);
     sr_exposition_integer(page, pending, "kind=\"erasure\"",
                           sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects));
 }

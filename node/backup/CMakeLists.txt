@@ -1,7 +1,7 @@
 # Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES erasure/location.c erasure/readable.c retention.c schedule.c
-    LINK sr_config)
+    SOURCES erasure/location.c erasure/readable.c retention.c schedule.c witnesses.c
+    LINK sr_config sr_state)
 # Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics
     SOURCES metrics.c
@@ -15,7 +15,7 @@ strongroom_library(sr_backup_jobs
     SOURCES attempt.c audit_mover.c claim.c existence_check.c history_check.c job.c job_due.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
         erasure/page_cache.c erasure/connections.c erasure/subject_keys.c
-        related/objects.c related/related.c takeover/announcer.c takeover/fence.c takeover/gate.c
+        remainder/objects.c remainder/survey.c takeover/announcer.c takeover/fence.c takeover/gate.c
     LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)
 # Restore tests.
 strongroom_library(sr_restore_tests

@@ -13,7 +13,7 @@
 
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
-#define PAUSE_MS      100
+#define PAUSE_MS      20
 
 /* ---- Beginning and end ---- */
 
@@ -51,14 +51,12 @@ static int begin(struct attempt *attempt, struct sr_err *err)
     attempt->phase = ATTEMPT_UPLOADING;
     atomic_store(&job->metrics.progress_bytes, 0);
     sr_gauge_set(&job->metrics.in_progress, 1);
-    attempt->rules_epoch = sr_backup_rules_epoch(job->context->store);
-    attempt->rules_index = sr_store_applied_index(job->context->store);
-    attempt->has_new_rules = attempt->rules_epoch > job_rules_epoch(job, attempt->catalog);
+    attempt->has_new_rows = job_has_new_rows(job, attempt->catalog);
     if (job->kind == SR_ARCHIVE_FULL) {
         attempt->is_requested = atomic_exchange(&job->requested, false);
         attempt->requested_revision = sr_store_revision(job->context->store);
     }
-    if (job->kind == SR_ARCHIVE_FULL || attempt->has_new_rules) {
+    if (job->kind == SR_ARCHIVE_FULL || attempt->has_new_rows) {
         await_flush(job);
     }
     return SR_OK;
@@ -111,7 +109,8 @@ static int run_stages(struct attempt *attempt, struct sr_err *err)
     SR_TRY(attempt_sign_manifest(attempt, err));
     SR_TRY(attempt_upload_manifest(attempt, err));
 
-    /* Record the backup in the replicated catalog. */
+    /* Record the backup in the replicated catalog, and whether a takeover is certain to read it. */
+    attempt_check_witnessed(attempt);
     SR_TRY(attempt_record(attempt, err));
     end(attempt, true);
 

@@ -36,9 +36,7 @@ struct attempt {
     int64_t since;              /* incremental: the start revision, exclusive */
     bool is_requested;          /* full: an operator has requested it */
     int64_t requested_revision; /* which it must then include */
-    bool has_new_rules;         /* users or the policy have changed since the last backup */
-    uint64_t rules_epoch; /* sr_backup_rules_epoch, which an archive has from rules_index on */
-    uint64_t rules_index;
+    bool has_new_rows;          /* the target has not witnessed all control rows */
 
     /* The archive. */
     struct sr_backup_secret *secret; /* owned; NULL once the manifest is signed */
@@ -57,6 +55,7 @@ struct attempt {
     uint64_t finished_ms;
     uint64_t newest_change_ms;
     uint64_t audit_expired;
+    bool is_witnessed; /* the target showed no higher generation after it had the manifest */
 };
 
 /* Makes the backup that is due according to the shared @catalog. A failure is counted and logged,
@@ -111,6 +110,8 @@ int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err);
  * lost. */
 int attempt_stream_archive(struct attempt *attempt, struct sr_err *err);
 int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err);
+/* Sets is_witnessed. Without it, the backup still counts, but another one stays due. */
+void attempt_check_witnessed(struct attempt *attempt);
 /* Deletes an uploaded backup that was not recorded, the manifest first. Failures are ignored. */
 void attempt_discard(const struct attempt *attempt);
 

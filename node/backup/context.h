@@ -11,6 +11,7 @@
 
 #include "node/backup/schedule.h"
 #include "node/config/backup.h"
+#include "node/consensus/core/progress.h"
 #include "proto/audit.pb-c.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/subjects.pb-c.h"
@@ -32,6 +33,8 @@ struct sr_backup_env {
     enum sr_api_error (*change)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
     enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
+    /* Gets the leader's last report on the members, and returns their number. Optional. */
+    size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX]);
     /* Called when a full backup is recorded in the catalog; may block. Optional. */
     void (*on_full_backup)(void *arg);
     /* Starts flushing the state up to the applied entry @index. Optional. */

@@ -9,6 +9,7 @@
 #include "node/backup/attempt.h"
 #include "node/backup/takeover/fence.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/state/history/time_search.h"
 
 /* ---- The target ---- */
@@ -46,7 +47,11 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
         return;
     }
     job_check_existence(job, catalog);
-    if (due && claimable && sr_clock_monotonic_ns() >= job->not_before_ns) {
+    /* After an outage, the pause between attempts is minutes. A change of access ends it once. */
+    uint64_t control_index = sr_store_control_index(context->store);
+    bool is_urgent = job->kind == SR_ARCHIVE_INCREMENTAL && control_index > job->tried_index;
+    if (due && claimable && (is_urgent || sr_clock_monotonic_ns() >= job->not_before_ns)) {
+        job->tried_index = control_index;
         attempt_run(job, catalog);
     }
 }

@@ -58,6 +58,7 @@ struct sr_backup_job {
     atomic_bool compacted; /* incremental: the next revisions have been compacted */
     unsigned consecutive_failures;
     uint64_t not_before_ns;       /* after a failure */
+    uint64_t tried_index;         /* sr_store_control_index at the last attempt */
     uint64_t due_since_ns;        /* 0: nothing is due */
     uint64_t last_attempt_ns;     /* incremental only */
     uint64_t checked_ns;          /* when we last checked that the backups still exist */

@@ -9,6 +9,7 @@
 #include "node/backup/job.h"
 #include "node/backup/job_internal.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/control/control_table.h"
 
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since)
@@ -25,16 +26,10 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
     return true;
 }
 
-uint64_t job_rules_epoch(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+bool job_has_new_rows(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
-    uint64_t epoch = 0;
-    for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__BackupChain *chain = catalog->chain[i];
-        if (strcmp(chain->target, job->config->name) == 0 && chain->rules_epoch > epoch) {
-            epoch = chain->rules_epoch;
-        }
-    }
-    return epoch;
+    return sr_store_control_index(job->context->store) >
+           sr_backup_witnessed_index(catalog, job->config->name);
 }
 
 /* Whether @newest is dated in the future and has been in the catalog for an entire schedule
@@ -117,17 +112,20 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
            sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->started_ms, wall_ms);
 }
 
+/* A change of access does not wait for the interval, because its command waits for this backup. */
 static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     int64_t since = 0;
+    if (!job_since(job, catalog, &since)) {
+        return false;
+    }
     uint64_t interval_ns = job->context->config->incremental_interval_ms * UINT64_C(1000000);
-    return job_since(job, catalog, &since) &&
-           (sr_store_revision(job->context->store) > since ||
-            sr_backup_rules_epoch(job->context->store) > job_rules_epoch(job, catalog) ||
-            sr_store_audit_span(job->context->store).head.number >
-                sr_backup_audit_since(catalog, job->config->name, since)) &&
-           (job->last_attempt_ns == 0 ||
-            sr_clock_monotonic_ns() - job->last_attempt_ns >= interval_ns);
+    bool has_changes = sr_store_revision(job->context->store) > since ||
+                       sr_store_audit_span(job->context->store).head.number >
+                           sr_backup_audit_since(catalog, job->config->name, since);
+    bool has_waited =
+        job->last_attempt_ns == 0 || sr_clock_monotonic_ns() - job->last_attempt_ns >= interval_ns;
+    return job_has_new_rows(job, catalog) || (has_changes && has_waited);
 }
 
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)

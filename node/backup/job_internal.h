@@ -19,8 +19,8 @@
  * yet, or if the next revisions have been compacted. Returns false if there is no full backup. */
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since);
-/* Returns the highest sr_backup_rules_epoch that the target's backups are known to have. */
-uint64_t job_rules_epoch(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
+/* Whether a control row has changed since the last backup that the target has witnessed. */
+bool job_has_new_rows(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
 static inline enum sr_api_error job_propose(const struct sr_backup_job *job,
                                             Strongroom__BackupChange *change)

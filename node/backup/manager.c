@@ -12,7 +12,7 @@
 #include "node/backup/restore_test/restore_tests.h"
 #include "node/config/backup.h"
 #include "proto/command.h"
-#include "storage/state/backup/related.h"
+#include "storage/state/backup/successor.h"
 #include "storage/state/cluster/cluster.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -72,6 +72,13 @@ static bool is_member(void *arg, uint64_t member)
     return membership->epoch == 0 || sr_cluster_member(membership, member) != NULL;
 }
 
+static size_t progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX])
+{
+    const struct sr_backup_manager *manager = arg;
+    uint64_t age_ms = 0;
+    return sr_consensus_progress(manager->consensus, out, &age_ms);
+}
+
 static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChange *change)
 {
     const struct sr_backup_manager *manager = arg;
@@ -129,6 +136,7 @@ static int open_both(struct sr_backup_manager *manager, const struct sr_config *
                                 .change = propose_backup,
                                 .erasure = propose_erasure,
                                 .audit = audit,
+                                .progress = progress,
                                 .on_full_backup = on_full_backup,
                                 .flush = flush,
                                 .supersede = supersede,

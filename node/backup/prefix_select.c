@@ -8,7 +8,6 @@
 #include "base/log.h"
 #include "node/backup/attempt.h"
 #include "node/backup/prefix.h"
-#include "node/backup/related/related.h"
 #include "proto/command.h"
 #include "storage/encryption/aead.h"
 
@@ -50,9 +49,6 @@ int attempt_select_prefix(const struct attempt *attempt, struct sr_err *err)
         return SR_OK;
     }
     SR_TRY(sr_prefix_scan(job->target, attempt->prefix_id, job->kind, catalog, &found, err));
-    if (job->kind == SR_ARCHIVE_FULL) {
-        SR_TRY(sr_related_add_predecessors(job->context, catalog, job->config->name, err));
-    }
     if (found.has_foreign) {
         return choose_new_prefix(job, attempt->claim, attempt->prefix_id, err);
     }

@@ -120,8 +120,7 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
     done.keep_claim = keep_claim;
     done.audit_until = attempt->info.audit.head.number;
     done.audit_expired = attempt->audit_expired;
-    done.rules_epoch = done.index >= attempt->rules_index ? attempt->rules_epoch
-                                                          : job_rules_epoch(job, attempt->catalog);
+    done.witnessed_index = attempt->is_witnessed ? done.index : 0;
     done.since_revision = attempt->info.header.since;
     memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
     done.keys = (ProtobufCBinaryData){sizeof(keys), keys};

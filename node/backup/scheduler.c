@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the threads of the backup scheduler: one for each job, the announcer and one for the
- * related clusters at each target, the claim renewer, and the audit mover. They poll for work every
+ * Runs the threads of the backup scheduler: one for each job, the announcer and the survey
+ * of each target, the claim renewer, and the audit mover. They poll for work every
  * half second, and stop together.
  */
 #include "node/backup/scheduler.h"
@@ -16,7 +16,7 @@
 #include "base/worker.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
-#include "node/backup/related/related.h"
+#include "node/backup/remainder/survey.h"
 #include "storage/snapshot/incremental.h"
 #include "storage/state/history/time_search.h"
 
@@ -40,7 +40,7 @@ struct sr_backup_scheduler {
     struct sr_backup_job jobs[JOBS_MAX];
     unsigned job_count;
     struct sr_audit_mover mover;
-    struct sr_related_task related[SR_BACKUP_TARGETS_MAX];
+    struct sr_survey_task surveys[SR_BACKUP_TARGETS_MAX];
     struct sr_announcer announcers[SR_BACKUP_TARGETS_MAX];
     struct thread threads[JOBS_MAX + 2 * SR_BACKUP_TARGETS_MAX + 2];
     atomic_uint thread_count; /* each is initialized before it is counted */
@@ -143,11 +143,11 @@ static void *run_mover(void *arg)
     return NULL;
 }
 
-static void *run_related(void *arg)
+static void *run_survey(void *arg)
 {
     struct thread *thread = arg;
     while (sr_worker_sleep(&thread->worker, JOB_TICK_MS)) {
-        sr_related_step(&thread->scheduler->related[thread->target]);
+        sr_survey_step(&thread->scheduler->surveys[thread->target]);
     }
     return NULL;
 }
@@ -181,7 +181,7 @@ void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
         start_thread(scheduler, "sr-backup", run_job, &scheduler->jobs[i], 0);
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
-        start_thread(scheduler, "sr-backup-adopt", run_related, NULL, i);
+        start_thread(scheduler, "sr-survey", run_survey, NULL, i);
         start_thread(scheduler, "sr-announcer", run_announcer, NULL, i);
     }
 }
@@ -203,7 +203,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
         }
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
-        sr_related_cancel(&scheduler->related[i]);
+        sr_survey_cancel(&scheduler->surveys[i]);
         sr_announcer_cancel(&scheduler->announcers[i]);
     }
     sr_audit_mover_cancel(&scheduler->mover);
@@ -229,8 +229,8 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
                                   SR_ARCHIVE_INCREMENTAL, err));
         SR_TRY(sr_announcer_open(&scheduler->announcers[i], &scheduler->context,
                                  &config->targets[i], err));
-        SR_TRY(sr_related_open(&scheduler->related[i], &scheduler->context,
-                               &scheduler->announcers[i], err));
+        SR_TRY(sr_survey_open(&scheduler->surveys[i], &scheduler->context,
+                              &scheduler->announcers[i], err));
         incremental->full = full;
         scheduler->job_count++;
     }
@@ -244,7 +244,7 @@ static void close_jobs(struct sr_backup_scheduler *scheduler)
     }
     sr_audit_mover_close(&scheduler->mover);
     for (unsigned i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
-        sr_related_close(&scheduler->related[i]);
+        sr_survey_close(&scheduler->surveys[i]);
         sr_announcer_close(&scheduler->announcers[i]);
     }
 }

@@ -12,7 +12,6 @@
 #include "node/backup/takeover/fence.h"
 #include "storage/backup/signers.h"
 #include "storage/state/audit/audit.h"
-#include "storage/state/backup/related.h"
 
 /* Link to all full backups at the target, except the previous one, which has a field of its own. */
 static void fill_kept(const struct attempt *attempt, uint64_t previous,
@@ -119,14 +118,8 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     }
     Strongroom__Generation generation = sr_backup_generation(context);
     manifest.generation = attempt->job->kind == SR_ARCHIVE_FULL ? &generation : NULL;
-    uint64_t predecessors[SR_BACKUP_RELATED_MAX];
-    manifest.predecessors = predecessors;
-    for (size_t i = 0; attempt->job->kind == SR_ARCHIVE_FULL && i < catalog->n_related; i++) {
-        const Strongroom__BackupRelated *related = catalog->related[i];
-        if (related->is_predecessor && strcmp(related->target, attempt->job->config->name) == 0) {
-            predecessors[manifest.n_predecessors++] = related->cluster_id;
-        }
-    }
+    manifest.inherited = catalog->inherited;
+    manifest.n_inherited = catalog->n_inherited;
     return sr_manifest_sign(&manifest, secret->signing_seed, &attempt->manifest,
                             attempt->manifest_sha256, err);
 }

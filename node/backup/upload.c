@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "node/backup/attempt.h"
+#include "node/backup/takeover/fence.h"
 
 /* ---- The sink ---- */
 
@@ -80,7 +81,7 @@ static int read_and_encrypt(struct attempt *attempt, const struct sr_archive_sin
     if (attempt->job->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &attempt->info, err);
     }
-    options.allows_empty = attempt->has_new_rules;
+    options.allows_empty = attempt->has_new_rows;
     options.audit_since =
         sr_backup_audit_since(attempt->catalog, attempt->job->config->name, attempt->since);
     return sr_archive_write_incremental(context->store, attempt->since, 0, &options, sink,
@@ -147,6 +148,16 @@ int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err)
                              sr_target_put_bytes(attempt->job->target, attempt->manifest_name,
                                                  attempt->manifest.data, attempt->manifest.size,
                                                  &options, err));
+}
+
+/* The check before the upload is not enough: a takeover may have announced itself and read the
+ * target in between. */
+void attempt_check_witnessed(struct attempt *attempt)
+{
+    struct sr_backup_job *job = attempt->job;
+    struct sr_fence_result ignored;
+    attempt->is_witnessed =
+        sr_fence_check(job->context, job->target, &ignored, &(struct sr_err){0}) == SR_OK;
 }
 
 void attempt_discard(const struct attempt *attempt)

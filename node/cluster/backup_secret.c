@@ -142,7 +142,7 @@ static bool do_standbys_have(const struct sr_controller_env *env,
 }
 
 /* Ends the trust in successors whose keys descend from a retired key, once no standby can be
- * promoted with that key (decision 0122). The key may have been rotated because it leaked. */
+ * promoted with that key (decision 0200). The key may have been rotated because it leaked. */
 static void confirm_key(struct sr_backup_secret_task *state,
                         const struct sr_controller_options *options,
                         const Strongroom__Membership *membership)

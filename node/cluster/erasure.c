@@ -23,6 +23,7 @@
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_pages.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
@@ -230,6 +231,14 @@ static bool expire_page(const struct sr_controller_loop_options *node, uint64_t 
     return true;
 }
 
+/* Apply would reject each due erasure, and audit that, in every round. */
+static bool may_destroy(const struct sr_controller_loop_options *node)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(node->store);
+    return !sr_backup_may_lack_holds(membership, catalog, node->config->backup);
+}
+
 /* Returns false when the sweep has ended or failed. */
 static bool sweep_step(struct sr_sweep *sweep, const struct sr_controller_loop_options *node)
 {
@@ -297,7 +306,7 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
         }
         if (info.is_leader) {
             uint64_t until_ms = sr_clock_monotonic_ms() + EXPIRY_MS;
-            while (expire_page(node, until_ms)) {
+            while (may_destroy(node) && expire_page(node, until_ms)) {
             }
             sweep(task, node);
         }

@@ -19,7 +19,6 @@
 #include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/erasure/erasure_state.h"
 #include "storage/state/state.h"
 
 /* ---- Identity ---- */
@@ -59,26 +58,6 @@ static size_t reserve_slots(const struct sr_config *config,
     return count;
 }
 
-/* Lists the clusters that @from descends from, and then @from itself. Returns their number. */
-static size_t list_previous(const struct sr_create_source *from,
-                            uint64_t ret[SR_PREVIOUS_CLUSTERS_MAX + SR_PROMOTIONS_MAX + 1])
-{
-    const Strongroom__Membership *membership = from->membership;
-    const Strongroom__Lineage *lineage = membership != NULL ? membership->lineage : NULL;
-    size_t count = 0;
-    size_t known = membership != NULL ? membership->n_previous_clusters : 0;
-    for (size_t i = known > SR_PREVIOUS_CLUSTERS_MAX ? known - SR_PREVIOUS_CLUSTERS_MAX : 0;
-         i < known; i++) {
-        ret[count++] = membership->previous_clusters[i];
-    }
-    ret[count] = from->cluster_id;
-    for (size_t i = 0; lineage != NULL && i < lineage->n_promotions && i < SR_PROMOTIONS_MAX; i++) {
-        ret[count++] = lineage->promotions[i]->from_cluster_id;
-        ret[count] = lineage->promotions[i]->cluster_id;
-    }
-    return count + (from->cluster_id != 0);
-}
-
 /* Writes DIR/joined, and keeps the packed membership for the state. Removed IDs stay removed. The
  * lineage is not inherited, because no member of the old cluster may follow the new one. */
 static int write_identity(struct sr_create *create, const struct sr_create_source *from,
@@ -89,8 +68,6 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
     Strongroom__MemberInfo self;
     Strongroom__MemberInfo slots[SR_MEMBERS_MAX];
     Strongroom__MemberInfo *reserved[SR_MEMBERS_MAX];
-    uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX + SR_PROMOTIONS_MAX + 1];
-    size_t previous_count = list_previous(from, previous);
     describe_member(sr_config_self(create->config), create->member_id, &self);
     self.feature_level = create->config->cluster.max_feature_level;
     membership.epoch = 1;
@@ -102,9 +79,6 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
         reserved[i] = &slots[i];
     }
     membership.reserved_until_ms = create->origin.time_ms + SR_RESERVED_HOURS * UINT64_C(3600000);
-    membership.n_previous_clusters =
-        previous_count < SR_PREVIOUS_CLUSTERS_MAX ? previous_count : SR_PREVIOUS_CLUSTERS_MAX;
-    membership.previous_clusters = previous + previous_count - membership.n_previous_clusters;
     if (from->membership != NULL) {
         membership.epoch = from->membership->epoch + 1;
         membership.rehearsal = from->membership->rehearsal;
@@ -196,14 +170,42 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
 
 /* ---- Finishing ---- */
 
+static void add_counts(struct sr_control_installed *sum, const struct sr_control_installed *more)
+{
+    sum->users += more->users;
+    sum->policy += more->policy;
+    sum->holds += more->holds;
+    sum->revocations += more->revocations;
+    sum->erasures += more->erasures;
+    sum->held_erasures += more->held_erasures;
+    sum->conflicting_erasures += more->conflicting_erasures;
+}
+
 static int install_control_rows(struct sr_create *create, struct sr_store *store,
-                                struct sr_err *err)
+                                struct sr_bytes rows, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
-    SR_TRY(sr_control_install_open(store, create->control_rows, &create->origin, &install, err));
+    struct sr_control_installed installed;
+    SR_TRY(sr_control_install_open(store, rows, &create->origin, &install, err));
     SR_TRY(sr_control_install_rules(install, store, err));
-    return sr_control_install_finish(install, store, (struct sr_keys_point){0}, &create->merged,
-                                     err);
+    SR_TRY(sr_control_install_finish(install, store, create->keys_point, &installed, err));
+    add_counts(&create->merged, &installed);
+    return SR_OK;
+}
+
+static int take_over(struct sr_create *create, struct sr_store *store, struct sr_err *err)
+{
+    const struct sr_create_takeover *takeover = &create->takeover;
+    struct sr_create_history history = {store, create->old_revision, create->old_commit_ms};
+    struct sr_create_inheritance inheritance;
+    SR_TRY(takeover->announce(takeover->arg, &history, &inheritance, err));
+    SR_TRY_PREFIX(install_control_rows(create, store, inheritance.later_rows, err), err,
+                  "merge the last changes of the old cluster");
+    /* A leader would generate the secret. But the signed generation must name its signing key, or a
+     * later takeover could not distinguish this cluster's backups from forged ones. */
+    SR_TRY(sr_backup_create_catalog(store, takeover->backup_secret, err));
+    SR_TRY(sr_backup_inherit(store, inheritance.inherited, inheritance.has_missed_sources, err));
+    return sr_store_flush_offline(store, err);
 }
 
 static int finish_state(struct sr_create *create, struct sr_store_point *ret, struct sr_err *err)
@@ -222,12 +224,10 @@ static int finish_state(struct sr_create *create, struct sr_store_point *ret, st
         SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, err));
     }
     SR_TRY(sr_audit_record_origin(store, &create->origin, err));
-    SR_TRY_PREFIX(install_control_rows(create, store, err), err, "merge the other sources");
-    /* A leader would generate the secret. But the signed generation must name its signing key, or a
-     * later takeover could not distinguish this cluster's backups from forged ones. */
-    if (create->takeover.backup_secret != NULL) {
-        SR_TRY(sr_backup_create_catalog(store, create->takeover.backup_secret, err));
-        SR_TRY(sr_store_flush_offline(store, err));
+    SR_TRY_PREFIX(install_control_rows(create, store, create->control_rows, err), err,
+                  "merge the other sources");
+    if (create->takeover.generation != NULL) {
+        SR_TRY(take_over(create, store, err));
     }
     sr_store_point(store, ret);
     return SR_OK;
@@ -255,9 +255,6 @@ int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
     SR_TRY(status);
     SR_TRY(sr_datadir_mark_started(&create->dir, err));
     sr_datadir_close(&create->dir);
-    if (create->takeover.announce != NULL) {
-        SR_TRY(create->takeover.announce(create->takeover.arg, err));
-    }
     return sr_destination_install(create->dest, create->path, err);
 }
 

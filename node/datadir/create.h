@@ -22,6 +22,7 @@
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/audit/audit_offline.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/control/install.h"
 
 /* How long the slots of the other configured members stay reserved (decision 0121). */
@@ -29,6 +30,20 @@
 #define SR_CREATE_JOIN_HINT                                                                        \
     "the other nodes of cluster.members join it if they start with an empty data_dir within 24 "   \
     "hours"
+
+/* The records that the new cluster has. */
+struct sr_create_history {
+    struct sr_store *store;
+    int64_t revision;   /* the last of the old cluster; the store has skipped ahead from it */
+    uint64_t commit_ms; /* of that revision */
+};
+
+/* What the sources of a takeover have once it is announced. All is borrowed. */
+struct sr_create_inheritance {
+    struct sr_bytes later_rows; /* that have arrived since the plan; a merged list */
+    const struct sr_inherited *inherited;
+    bool has_missed_sources; /* as in the catalog */
+};
 
 /* The takeover for which the directory is created (decision 0200). All is borrowed. */
 struct sr_create_takeover {
@@ -38,9 +53,11 @@ struct sr_create_takeover {
     struct sr_bytes parent_key;                   /* this and the next two are as in Membership */
     uint64_t *abandoned_clusters;
     size_t abandoned_count;
-    /* Called once the directory is complete, and before it is installed. So a takeover that fails
-     * stops no cluster, and none serves before it is announced. May be NULL. */
-    int (*announce)(void *arg, struct sr_err *err);
+    /* Called once the state is complete, and before the directory is installed. So a takeover that
+     * fails in the long part stops no cluster, and none serves before it is announced. Set together
+     * with the generation. */
+    int (*announce)(void *arg, const struct sr_create_history *history,
+                    struct sr_create_inheritance *ret, struct sr_err *err);
     void *arg;
 };
 
@@ -63,7 +80,12 @@ struct sr_create {
     /* Finish installs these rows of other sources, a borrowed merged list; the caller may set it.
      */
     struct sr_bytes control_rows;
-    struct sr_control_installed merged; /* the result */
+    /* As in struct sr_create_history, and of the subject keys; the caller of a takeover sets them.
+     */
+    int64_t old_revision;
+    uint64_t old_commit_ms;
+    struct sr_keys_point keys_point;
+    struct sr_control_installed merged; /* finish adds what it installs */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
     struct sr_buf membership;    /* packed; it reserves slots for the other configured members */
@@ -78,8 +100,8 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);
 /* Call this once the state is complete. Records its origin in the audit log, installs the control
- * rows, adds a matching Raft log, and moves the directory to its destination. @ret_point: where the
- * node will start, without the configuration. */
+ * rows, announces the takeover, adds a matching Raft log, and moves the directory to its
+ * destination. @ret_point: where the node will start, without the configuration. */
 int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
                      struct sr_err *err);
 /* Releases @create. An unfinished directory is left in dest->work. */

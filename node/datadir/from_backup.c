@@ -46,7 +46,7 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
     return status;
 }
 
-static int make_state(struct sr_restore *restore, const struct sr_create *create,
+static int make_state(struct sr_restore *restore, struct sr_create *create,
                       struct sr_stage_result *ret, struct sr_err *err)
 {
     struct sr_stage stage = {
@@ -67,7 +67,12 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
     if (stage.subjects.target == NULL) {
         stage.subjects.target = restore->targets.list[0];
     }
-    return sr_stage_run(&stage, ret, err);
+    SR_TRY(sr_stage_run(&stage, ret, err));
+    create->old_revision = ret->staged.revision;
+    create->old_commit_ms = ret->staged.time_ms;
+    create->keys_point = stage.staged.keys_point;
+    create->merged = ret->staged.merged;
+    return SR_OK;
 }
 
 /* The account is only what this machine reports. The recovery key is what authorized the restore.
@@ -111,12 +116,8 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
     SR_AUTO(sr_create_close) struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_restored created = {0};
     struct sr_store_point point = {0};
-    /* Backups have no membership, but their manifests list the cluster's predecessors. */
     const struct sr_plan *plan = restore->plan;
-    const Strongroom__Manifest *newest = plan->full[plan->full_count - 1]->body;
-    Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT;
-    previous.previous_clusters = newest->predecessors;
-    previous.n_previous_clusters = newest->n_predecessors;
+    Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT; /* backups have none */
     Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
     previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;
     SR_TRY(clear(restore, err));
@@ -126,6 +127,7 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
     describe_origin(restore, &create.origin);
     SR_TRY(make_state(restore, &create, &created.result, err));
     SR_TRY(sr_create_finish(&create, &point, err));
+    created.result.staged.merged = create.merged;
     created.cluster_id = create.cluster_id;
     created.member_id = create.member_id;
     *ret = created;

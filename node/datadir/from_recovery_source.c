@@ -56,6 +56,10 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
         (struct sr_create_source){source->cluster_id, &previous, recovery->takeover}, err));
     create.skips_revisions = true;
     create.control_rows = recovery->control_rows;
+    sr_store_point(source->store, &point);
+    sr_buf_close(&point.configuration);
+    create.old_revision = point.revision;
+    create.old_commit_ms = point.commit_ms;
     SR_TRY(make_state(&create, source, err));
     SR_TRY(sr_create_finish(&create, &point, err));
     *ret = (struct sr_recovered){.cluster_id = create.cluster_id,

@@ -15,6 +15,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/control/values.h"
+#include "storage/state/history/time_search.h"
 #include "storage/state/policy/policy_state.h"
 
 #define POLICIES_MAX (1 + SR_LATER_POLICIES_MAX)
@@ -85,6 +86,7 @@ static void limit_size(struct sr_later_rows *later)
     if (changes->rows.size + changes->replaced.size + changes->erased_subjects.size >
         SR_PROMOTION_ROWS_BYTES_MAX) {
         sr_control_changes_close(&later->changes);
+        later->inherited.count = 0;
         add_loss(later, "",
                  "the backups have too many later changes of " MISSING
                  " for a promotion: none is included",
@@ -111,6 +113,12 @@ static void take_rows(struct search *search, struct sr_target_reader *reader)
     if (sr_control_rows_check(sr_buf_bytes(&reader->rows), &err) == SR_OK) {
         sr_buf_append(&search->rows, reader->rows.data, reader->rows.size);
         sr_control_merge(&search->rows);
+        for (size_t i = 0; i < reader->fetched_count; i++) {
+            const struct sr_fetched_backups *fetched = &reader->fetched[i];
+            sr_inherited_add_fetched(
+                &search->result->inherited, fetched,
+                sr_history_has(search->options->store, fetched->revision, fetched->commit_ms));
+        }
     } else {
         reader->result = SR_READER_INCOMPLETE;
         reader->err = err;

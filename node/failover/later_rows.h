@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 
 #include "node/datadir/datadir.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/control/install_command.h"
 
 /* All is borrowed. */
@@ -34,6 +35,7 @@ struct sr_later_loss {
 
 struct sr_later_rows {
     struct sr_control_changes changes; /* within SR_PROMOTION_ROWS_BYTES_MAX */
+    struct sr_inherited inherited;     /* the backups that those are from */
     struct sr_later_loss losses[SR_PROMOTION_LOSSES_MAX];
     size_t loss_count;
 };

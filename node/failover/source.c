@@ -53,6 +53,8 @@ static void add_install(struct sr_later_rows *later, const Strongroom__Promotion
     install.rows = sr_binary_from(sr_buf_bytes(&later->changes.rows));
     install.replaced = sr_binary_from(sr_buf_bytes(&later->changes.replaced));
     install.erased_subjects = sr_binary_from(sr_buf_bytes(&later->changes.erased_subjects));
+    install.inherited = later->inherited.list;
+    install.n_inherited = later->inherited.count;
     install.losses = losses;
     for (size_t i = 0; i < later->loss_count; i++) {
         losses[install.n_losses++] = later->losses[i].text;
@@ -70,7 +72,7 @@ int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Linea
     change.forced = promotion->forced || promotion->approved_by[0] != 0;
     sr_batch_begin(&batch, promotion->term, promotion->time_ms);
     add_command(SR_COMMAND(CLUSTER, cluster, &change), promotion, client, &batch);
-    if (later != NULL && later->changes.count + later->loss_count > 0) {
+    if (later != NULL && later->changes.count + later->inherited.count + later->loss_count > 0) {
         add_install(later, promotion, client, &batch);
     }
     return append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);

@@ -17,25 +17,6 @@
 
 /* ---- The newest names ---- */
 
-/* What a listing shows of the manifests of one kind. */
-struct listing {
-    uint64_t known_sequence; /* the last that the catalog has */
-    size_t count;
-    bool has_later;
-};
-
-static int note_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
-{
-    (void)err;
-    struct listing *listing = arg;
-    struct sr_object_parts parts;
-    if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
-        listing->count++;
-        listing->has_later |= parts.sequence > listing->known_sequence;
-    }
-    return SR_OK;
-}
-
 static const Strongroom__BackupChain *chain_of(const struct sr_target_reader *reader,
                                                enum sr_archive_kind kind)
 {
@@ -52,31 +33,13 @@ static uint64_t prefix_id_of(const struct sr_target_reader *reader)
     return id != 0 ? id : reader->standby->cluster_id;
 }
 
-/* Two blocks of incremental backups are enough. Retention deletes the next ones only after a later
- * full backup. */
-static int list_newest(const struct sr_target_reader *reader, struct listing *full,
-                       struct listing *incremental, struct sr_err *err)
-{
-    struct sr_target *target = reader->connections[0];
-    char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_prefix(prefix_id_of(reader), SR_ARCHIVE_FULL, prefix);
-    SR_TRY(sr_target_list(target, prefix, note_name, full, err));
-    for (uint64_t i = 0; i < 2; i++) {
-        sr_object_block_prefix(prefix_id_of(reader),
-                               incremental->known_sequence / SR_BLOCK_SEQUENCES + i, prefix);
-        SR_TRY(sr_target_list(target, prefix, note_name, incremental, err));
-    }
-    return SR_OK;
-}
-
 /* For a target without a full backup. If the catalog has none either, the target may just be new,
  * and then has an announcement. Otherwise it is another place than the one that the voters used,
  * such as an empty mount point. */
-static int check_empty(struct sr_target_reader *reader, const struct listing *full,
-                       struct sr_err *err)
+static int check_empty(struct sr_target_reader *reader, struct sr_err *err)
 {
     struct sr_announced announced = {0};
-    if (full->known_sequence == 0) {
+    if (chain_of(reader, SR_ARCHIVE_FULL)->last_sequence == 0) {
         SR_TRY(sr_announcements_list(reader->connections[0], reader->standby->store_id, &announced,
                                      err));
     }
@@ -100,7 +63,8 @@ static void fetch(struct sr_target_reader *reader, uint64_t cluster_id, uint64_t
                                        .skipped_index = skipped_index,
                                        .reached_index = reached_index};
     struct sr_err err = {0};
-    if (sr_control_fetch(&source, &reader->rows, &err) != SR_OK &&
+    struct sr_fetched_backups *fetched = &reader->fetched[reader->fetched_count++];
+    if (sr_control_fetch(&source, &reader->rows, fetched, &err) != SR_OK &&
         reader->result == SR_READER_COMPLETE) {
         reader->result = SR_READER_INCOMPLETE;
         reader->err = err;
@@ -110,16 +74,17 @@ static void fetch(struct sr_target_reader *reader, uint64_t cluster_id, uint64_t
 static void read_target(struct sr_target_reader *reader)
 {
     const struct sr_standby_state *standby = reader->standby;
-    struct listing full = {.known_sequence = chain_of(reader, SR_ARCHIVE_FULL)->last_sequence};
-    struct listing incremental = {.known_sequence =
-                                      chain_of(reader, SR_ARCHIVE_INCREMENTAL)->last_sequence};
-    if (list_newest(reader, &full, &incremental, &reader->err) != SR_OK ||
-        (full.count == 0 && check_empty(reader, &full, &reader->err) != SR_OK)) {
+    struct sr_newest_names names;
+    if (sr_list_newest_names(reader->connections[0], prefix_id_of(reader),
+                             chain_of(reader, SR_ARCHIVE_FULL)->last_sequence,
+                             chain_of(reader, SR_ARCHIVE_INCREMENTAL)->last_sequence, &names,
+                             &reader->err) != SR_OK ||
+        (names.full_count == 0 && check_empty(reader, &reader->err) != SR_OK)) {
         reader->result = SR_READER_UNREACHABLE;
         return;
     }
     reader->is_listed = true;
-    if (full.has_later || incremental.has_later) {
+    if (names.has_later) {
         fetch(reader, prefix_id_of(reader), standby->committed_index, standby->applied_index);
     }
     for (size_t i = 0; i < standby->later_count; i++) {

@@ -37,7 +37,9 @@ struct sr_target_reader {
     const char *name; /* in the catalog; NULL: only a later policy has this target */
 
     /* Valid after sr_target_reader_finish. */
-    struct sr_buf rows; /* a list, which the caller wipes */
+    struct sr_buf rows;                                       /* a list, which the caller wipes */
+    struct sr_fetched_backups fetched[1 + SR_PROMOTIONS_MAX]; /* that have those rows */
+    size_t fetched_count;
     enum {
         SR_READER_COMPLETE,
         SR_READER_UNREACHABLE, /* it was not even listed */

@@ -38,7 +38,7 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
     uint32_t flags = header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
-    flags |= header->state.control.changes > 0 ? SR_SNAPSHOT_FLAG_CONTROL : 0;
+    flags |= header->state.control.index > 0 ? SR_SNAPSHOT_FLAG_CONTROL : 0;
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         flags |= header->system_records[id].packed.size > 0
                      ? sr_system_record_types[id].snapshot_flag
@@ -125,8 +125,8 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
         sr_buf_append_u32(out, state->subjects.rows);
         sr_buf_append_u64(out, state->subjects.version);
     }
-    if (state->control.changes > 0) {
-        sr_buf_append_u64(out, state->control.changes);
+    if (state->control.index > 0) {
+        sr_buf_append_u64(out, state->control.index);
         sr_buf_append_u64(out, (uint64_t)state->control.revision);
     }
 }
@@ -185,9 +185,9 @@ static void read_optional_sections(struct sr_reader *reader, uint32_t features,
         reader->failed |= state->subjects.epoch == 0;
     }
     if ((features & SR_SNAPSHOT_FLAG_CONTROL) != 0) {
-        state->control.changes = sr_read_u64(reader);
+        state->control.index = sr_read_u64(reader);
         state->control.revision = (int64_t)sr_read_u64(reader);
-        reader->failed |= state->control.changes == 0;
+        reader->failed |= state->control.index == 0;
     }
 }
 

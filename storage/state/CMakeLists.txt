@@ -1,6 +1,6 @@
 strongroom_library(sr_state
     SOURCES auth/access.c auth/access_check.c apply.c audit/audit_apply.c audit/audit_offline.c
-        audit/audit_state.c audit/audit_sign.c backup/backup_command.c backup/catalog.c backup/related.c backup/related_query.c
+        audit/audit_state.c audit/audit_sign.c backup/backup_command.c backup/catalog.c backup/remainder.c backup/successor.c
         backup/backup_secret.c backup/catalog_query.c backup/backup_window.c backup/summary.c
         blob/blob_command.c blob/format.c blob/garbage.c blob/read.c blob/source.c
         cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c
@@ -13,7 +13,7 @@ strongroom_library(sr_state
         control/install.c control/install_command.c control/install_context.c control/install_policy.c
         control/install_subjects.c control/install_users.c control/stamp.c control/values.c pending/pending_list.c policy/revocations.c
         auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
-        erasure/due.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
+        erasure/due.c erasure/resolve.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c
-        policy/dictionaries.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
+        policy/dictionaries.c policy/discard.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

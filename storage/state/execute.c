@@ -128,12 +128,6 @@ static size_t txn_ops_max(struct sr_store *store)
     return policy != NULL ? policy->client.max_txn_ops : SR_TXN_OPS_MAX;
 }
 
-static bool may_wait(const Strongroom__BackupChange *change)
-{
-    return change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT &&
-           (change->adopt->retire || change->adopt->forced);
-}
-
 static uint64_t grantor_of(struct sr_store *store, const Strongroom__Command *command)
 {
     return sr_users_auth_enabled(store) && command->user != NULL
@@ -179,10 +173,8 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         SR_TRY(apply_cluster(store, command, reply, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        SR_TRY(may_wait(command->backup)
-                   ? sr_policy_apply(&change, command, reply, &outcome->error, err)
-                   : sr_backup_apply(store, store->apply_context->hash, command->backup,
-                                     &outcome->error, err));
+        SR_TRY(sr_backup_apply(store, store->apply_context->hash, command->backup, &outcome->error,
+                               err));
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         SR_TRY(sr_lease_apply(&change, command->lease, outcome->term, grantor_of(store, command),

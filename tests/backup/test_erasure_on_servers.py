@@ -12,6 +12,7 @@ import pytest
 from harness.backup import servers
 from harness.backup.fleet import Fleet, lock_by_default
 from harness.backup.proxy import Fault, Faults, error
+from harness.backup.remainders import wait_inherited
 from harness.backup.target import S3Target
 from harness.cluster import wait_for
 from harness.erasure.cluster import erase, put, record_wipes, records, start_with_subjects, status, wait_complete
@@ -158,7 +159,7 @@ def test_minio_with_default_retention_gets_backups(fleet_on, tmp_path):
     assert sorted(restore(fleet, revision)) == [b"person/%d/a" % i for i in (2, 3, 4)]
 
 
-def test_retiring_a_predecessor_deletes_all_versions_of_its_keys_and_no_locked_backup(fleet_on):
+def test_a_successor_deletes_all_versions_of_the_old_keys_and_no_locked_backup(fleet_on):
     fleet = fleet_on("Minio", lock=True)
     cluster, [node] = fleet.cluster, fleet.cluster.nodes
     node.backup["targets"][0].update(object_lock_mode="governance", object_lock_days=1)
@@ -171,7 +172,7 @@ def test_retiring_a_predecessor_deletes_all_versions_of_its_keys_and_no_locked_b
     for key in key_objects(fleet.s3):  # hide them behind a delete marker
         assert fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}").status == 204
     cluster.start()
-    assert "deleted when their locks expire" in cluster.strongroom("backup", "adopt", "--retire").stdout
+    wait_inherited(cluster, old)
     assert locked and locked <= set(fleet.s3.client.keys(fleet.s3.bucket))
     record_wipes(cluster)
     assert erase(cluster, "person/1/")["complete"]

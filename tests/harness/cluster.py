@@ -33,6 +33,12 @@ ATTEMPT_TIMEOUT_S = 2  # for one attempt of a loop that repeats it, because the 
 # The default of the product. A shorter one causes elections when other tests and builds occupy the processors.
 ELECTION_TIMEOUT_MS = 1000
 STANDBY_ZONES = "xyz"
+EXIT_UNKNOWN = 5
+
+
+def is_unwitnessed(result):
+    """Whether the command has changed access, and a target or a region of standbys lacks the change."""
+    return result.returncode == EXIT_UNKNOWN and "this is in effect, but not yet at the " in result.stderr
 
 
 def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
@@ -494,14 +500,15 @@ class Cluster:
             nested({} if value is None else {name: value}, wanted)
         path = self.dir / "applied.yaml"
         path.write_text(json.dumps(wanted, default=str))
-        result = json.loads(self.strongroom("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
+        result = json.loads(self.change_access("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
         second = next((name for name in self.administrators() if name != client), None) if "pending" in result else None
         if "pending" in result:
             result["version"] += 1  # when the grace period ends
         if second is not None:
-            done = self.strongroom("pending", "confirm", str(result["pending"]), "--json", nodes=nodes, client=second, check=False)
-            assert done.returncode == 0 or "no such action is pending" in done.stderr, done.stderr  # a short one can end first
-            result = json.loads(done.stdout) if done.returncode == 0 else result
+            done = self.change_access("pending", "confirm", str(result["pending"]), "--json", nodes=nodes, client=second, check=False)
+            is_confirmed = done.returncode == 0 or is_unwitnessed(done)
+            assert is_confirmed or "no such action is pending" in done.stderr, done.stderr  # a short one can end first
+            result = json.loads(done.stdout) if is_confirmed else result
         if "cluster.administrators" in changes:
             client = next(self.administrators(), None)
         for node in nodes if client else []:
@@ -570,6 +577,13 @@ class Cluster:
             assert result.returncode == 0, f"strongroom {arguments}: {result.stderr}"
         if arguments[:2] == ("cluster", "reload") and result.returncode == 0:
             self.apply_policy()
+        return result
+
+    def change_access(self, *arguments, check=True, **options):
+        """Runs a command that must take effect, whether or not all targets and standbys can get the change. It waits for
+        them only as long as the default request timeout."""
+        result = self.strongroom(*arguments, "--timeout", "10", check=False, **options)
+        assert not check or result.returncode == 0 or is_unwitnessed(result), f"strongroom {arguments}: {result.stderr}"
         return result
 
     def members(self, nodes=None):

@@ -22,7 +22,8 @@ static const char events[] =
 /* Methods that have an entry of their own name only if they are rejected. */
 static const char denials[] =
     "audit.status,auth.auth_status,auth.role_get,auth.role_list,auth.role_rules,auth.user_get,"
-    "auth.user_list,backup.status,cluster.member_list,cluster.member_status,election.campaign,"
+    "auth.user_list,backup.status,backup.witnesses,erasure.resolve,"
+    "cluster.member_list,cluster.member_status,election.campaign,"
     "election.leader,election.observe,election.proclaim,election.resign,erasure.query,"
     "erasure.status,failover.attach,failover.decide,failover.detach,failover.promote,"
     "failover.read_backups,failover.status,"
@@ -35,7 +36,7 @@ static const char denials[] =
 static const char unrecorded[] =
     "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
     "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
-    "backup.retire,policy.elapse,policy.advance_index";
+    "policy.elapse,policy.advance_index";
 
 /* Removes the first name from the comma-separated @list, which is NULL after the last. */
 static struct sr_bytes take_name(const char **list)

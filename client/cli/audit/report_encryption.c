@@ -166,7 +166,7 @@ static void list_readable(struct report *report,
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
         report_add_row(rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
-                       backup->cluster_id != 0 ? "of a related cluster"
+                       backup->cluster_id != 0 ? "of a superseded cluster"
                        : backup->sequence != 0 ? "full"
                                                : "incremental",
                        "sequence",

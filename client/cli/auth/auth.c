@@ -4,15 +4,23 @@
  */
 #include "client/cli/auth/auth.h"
 
-int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
-                const char *done)
+#include "client/cli/access/witness.h"
+
+void auth_call(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
+               const char *done)
 {
     command_call(ctx, method, REMOTE_CHANGE, request,
                  &etcdserverpb__auth_enable_response__descriptor);
     const char *name = ctx->arg_count > 0 ? ctx->args[0] : "authentication";
     output_result(text_to_json(json_pack("{ss}", "done", done), "name", strongroom_text(name)),
                   "%s %s\n", name, done);
-    return EXIT_DONE;
+}
+
+int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
+                const char *done)
+{
+    auth_call(ctx, method, request, done);
+    return witness_await(&ctx->remote);
 }
 
 int auth_print_names(const char *field, char *const *names, size_t count)

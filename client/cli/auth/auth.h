@@ -12,7 +12,10 @@
 #define AUTH_SERVICE "/etcdserverpb.Auth/"
 
 /* Calls a @method whose response has only a header, and prints @done. Exits the process on failure.
- * Returns EXIT_DONE. */
+ */
+void auth_call(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
+               const char *done);
+/* Does that, and waits until the change is witnessed. Returns the exit code. */
 int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
                 const char *done);
 /* Prints @count @names, one per line or as the JSON array @field. Returns EXIT_DONE. */

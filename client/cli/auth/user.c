@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "client/cli/access/witness.h"
 #include "client/cli/auth/auth.h"
 #include "client/cli/util/input.h"
 #include "proto/strongroom.pb-c.h"
@@ -71,11 +72,18 @@ static int change_password(struct command_context *ctx)
         ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
     request.name = ctx->args[0];
     request.password = read_new_password(ctx);
-    int code = request.password == NULL ? EXIT_USAGE
-                                        : auth_change(ctx, AUTH_SERVICE "UserChangePassword",
-                                                      &request.base, "has the new password");
+    if (request.password == NULL) {
+        return EXIT_USAGE;
+    }
+    auth_call(ctx, AUTH_SERVICE "UserChangePassword", &request.base, "has the new password");
+    /* The change has ended that user's sessions. A login with the old password would count toward a
+     * lockout. */
+    const char *caller = ctx->remote.settings[SETTING_USER];
+    if (caller != NULL && strcmp(caller, request.name) == 0) {
+        sr_remote_set_password(&ctx->remote, request.password);
+    }
     sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
-    return code;
+    return witness_await(&ctx->remote);
 }
 
 static int grant_role(struct command_context *ctx)
@@ -117,7 +125,8 @@ static int unlock_user(struct command_context *ctx)
 {
     Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
     request.name = ctx->args[0];
-    return auth_change(ctx, "/strongroom.v1.Auth/UserUnlock", &request.base, "can log in");
+    auth_call(ctx, "/strongroom.v1.Auth/UserUnlock", &request.base, "can log in");
+    return EXIT_DONE; /* a lockout has no control row */
 }
 
 static int list_users(struct command_context *ctx)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom backup create`, `list`, `status`, `adopt`, and `remove-target`. `create`
+ * Implements `strongroom backup create`, `list`, `status`, `discard`, and `remove-target`. `create`
  * records how many full backups each target has, and then polls until each has one more.
  */
 #include "client/cli/backup/backup.h"
@@ -19,12 +19,10 @@
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/backup/related.h"
 #include "storage/state/backup/summary.h"
 
 #define DEFAULT_TIMEOUT_S 3600
 #define PAUSE_MS          200
-#define QUIET_POLLS       10 /* before `adopt` prints what it waits for */
 
 const BackupStatus *backup_fetch_status(struct sr_remote *remote, struct sr_err *err)
 {
@@ -150,190 +148,30 @@ static int create_backup(struct command_context *ctx)
     return no_wait ? EXIT_DONE : await_backups(ctx, &expected);
 }
 
-/* ---- adopt ---- */
+/* ---- discard ---- */
 
-struct adoption {
-    uint64_t clusters[SR_BACKUP_RELATED_MAX];
-    size_t count;
-    uint64_t requests; /* in the catalog before this one; a lagging node still has that number */
-    uint64_t deadline_ns;
-    bool awaits_force; /* --force is a pending action */
-};
-
-static uint64_t count_requests(const Strongroom__BackupCatalog *catalog)
+static int discard_remainder(struct command_context *ctx)
 {
-    uint64_t count = 0;
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        count += catalog->related[i]->requests;
-    }
-    return count;
-}
-
-static bool is_selected(const struct adoption *adoption, uint64_t cluster_id)
-{
-    bool found = false;
-    for (size_t i = 0; i < adoption->count; i++) {
-        found = found || adoption->clusters[i] == cluster_id;
-    }
-    return found;
-}
-
-/* After a failover, the catalog still has the targets that only the old region used. */
-static bool is_configured(const BackupStatus *status, const Strongroom__BackupRelated *related)
-{
-    bool found = false;
-    for (size_t i = 0; i < status->n_targets; i++) {
-        found |= strcmp(status->targets[i]->name, related->target) == 0;
-    }
-    return found;
-}
-
-/* Members report the related clusters at a target before their first backup there. */
-static bool knows_related(const BackupStatus *status, const struct adoption *adoption,
-                          struct sr_err *err)
-{
-    (void)adoption;
-    for (size_t i = 0; status->rehearsal == NULL && i < status->n_targets; i++) {
-        const Strongroom__BackupChain *chain =
-            sr_backup_chain(status->catalog, status->targets[i]->name, SR_ARCHIVE_FULL);
-        if (chain == NULL || chain->last_sequence == 0) {
-            (void)sr_err_set(err, SR_AGAIN,
-                             "%s: this cluster has no full backup there yet (if the target is "
-                             "lost, remove it from the policy)",
-                             status->targets[i]->name);
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool is_handled(const BackupStatus *status, const struct adoption *adoption,
-                       struct sr_err *err)
-{
-    bool is_applied = count_requests(status->catalog) > adoption->requests;
-    bool is_pending = false;
-    for (size_t i = 0; i < status->catalog->n_related; i++) {
-        const Strongroom__BackupRelated *related = status->catalog->related[i];
-        if (!is_selected(adoption, related->cluster_id) || !is_configured(status, related)) {
-            continue;
-        }
-        if (!is_applied || related->handled < related->requests) {
-            is_pending = true;
-            (void)sr_err_set(err, SR_AGAIN, "%s: cluster %016" PRIx64 ": %s", related->target,
-                             related->cluster_id,
-                             related->error[0] != 0 ? related->error : "deleting its objects");
-        }
-    }
-    return !is_pending;
-}
-
-/* Polls until @is_ready. Returns NULL, with the reason in ctx->err, at the deadline. */
-static const BackupStatus *
-await_status(struct command_context *ctx, const struct adoption *adoption,
-             bool (*is_ready)(const BackupStatus *, const struct adoption *, struct sr_err *))
-{
-    char printed[SR_ERR_TEXT_MAX] = "";
-    for (unsigned polls = 0;; polls++) {
-        sr_arena_reset(&ctx->remote.arena);
-        const BackupStatus *status = backup_fetch_status(&ctx->remote, &ctx->err);
-        if (status != NULL && is_ready(status, adoption, &ctx->err)) {
-            progress_clear();
-            return status;
-        }
-        if ((status == NULL && ctx->err.status == SR_REJECTED) ||
-            sr_clock_monotonic_ns() >= adoption->deadline_ns) {
-            return NULL;
-        }
-        if (polls >= QUIET_POLLS && strcmp(printed, ctx->err.text) != 0) {
-            output_warning("%s; still waiting", ctx->err.text);
-            memcpy(printed, ctx->err.text, sizeof(printed));
-        }
-        progress_show("%s", ctx->err.text);
-        (void)sr_clock_sleep(PAUSE_MS, NULL);
-    }
-}
-
-static int print_adoption(struct command_context *ctx, const struct adoption *adoption,
-                          const BackupStatus *status)
-{
-    const Strongroom__BackupCatalog *catalog = status->catalog;
-    const Strongroom__BackupRelated *rejected = NULL;
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        const Strongroom__BackupRelated *related = catalog->related[i];
-        if (is_selected(adoption, related->cluster_id) && !is_configured(status, related)) {
-            output_warning(
-                "%s: cluster %016" PRIx64 ": skipped, because the node has no such target. "
-                "Erasures wait until you configure it, or run `strongroom backup remove-target`",
-                related->target, related->cluster_id);
-            continue;
-        }
-        if (!is_selected(adoption, related->cluster_id) || related->handled < related->requests) {
-            continue;
-        }
-        if (!related->adopted) {
-            rejected = related;
-            continue;
-        }
-        output_result(json_pack("{ss ss so sI}", "done", "adopted", "target", related->target,
-                                "cluster", sr_json_id(related->cluster_id), "backups",
-                                (json_int_t)related->backups),
-                      "%s: ", related->target);
-        if (!output_is_json()) {
-            backup_print_related(related);
-        }
-    }
-    return rejected == NULL || adoption->awaits_force
-               ? EXIT_DONE
-               : output_failure(
-                     ctx->command, EXIT_FAILED,
-                     "make sure that you need nothing from its backups, then use --force",
-                     "%s: cluster %016" PRIx64 " is not adopted: %s", rejected->target,
-                     rejected->cluster_id, rejected->error);
-}
-
-static int adopt_clusters(struct command_context *ctx)
-{
-    struct adoption adoption = {.deadline_ns = wait_deadline_ns(ctx)};
-    int64_t only = 0;
-    if (ctx->args[0] != NULL && (!text_to_id(ctx->args[0], &only) || only == 0)) {
+    int64_t id = 0;
+    if (!text_to_id(ctx->args[0], &id) || id == 0) {
         return command_usage(ctx, "%s: must be up to 16 hexadecimal digits", ctx->args[0]);
     }
-    (void)command_remote(ctx);
-    const BackupStatus *status = await_status(ctx, &adoption, knows_related);
-    if (status == NULL) {
-        return sr_remote_fail(&ctx->remote, &ctx->err);
+    Strongroom__V1__BackupDiscardRequest request = STRONGROOM__V1__BACKUP_DISCARD_REQUEST__INIT;
+    request.cluster_id = (uint64_t)id;
+    const Strongroom__V1__PolicyChangeResponse *response =
+        command_call(ctx, "/strongroom.v1.Backup/Discard", REMOTE_CHANGE, &request.base,
+                     &strongroom__v1__policy_change_response__descriptor);
+    json_t *result = json_pack("{sI}", "pending_id", (json_int_t)response->pending_id);
+    if (response->pending_id == 0) {
+        output_result(result,
+                      "discarded; `strongroom backup status` shows when its keys are gone\n");
+    } else {
+        output_result(result,
+                      "pending until the grace period ends, or a second administrator runs "
+                      "`strongroom pending confirm %" PRIu64 "`\n",
+                      response->pending_id);
     }
-    for (size_t i = 0; i < status->catalog->n_related && i < SR_BACKUP_RELATED_MAX; i++) {
-        uint64_t id = status->catalog->related[i]->cluster_id;
-        if ((only == 0 || id == (uint64_t)only) && !is_selected(&adoption, id)) {
-            adoption.clusters[adoption.count++] = id;
-        }
-    }
-    if (adoption.count == 0 && status->rehearsal == NULL) { /* a rehearsal rejects the call */
-        return output_failure(ctx->command, EXIT_FAILED,
-                              "`strongroom backup status` lists the related clusters",
-                              "no %srelated cluster is known", only != 0 ? "such " : "");
-    }
-    Strongroom__V1__BackupAdoptRequest request = STRONGROOM__V1__BACKUP_ADOPT_REQUEST__INIT;
-    adoption.requests = count_requests(status->catalog);
-    request.cluster_id = adoption.clusters;
-    request.n_cluster_id = adoption.count;
-    request.retire = option_is_set(ctx, "--retire");
-    request.force = option_is_set(ctx, "--force");
-    const Strongroom__V1__BackupAdoptResponse *response =
-        command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
-                     &strongroom__v1__backup_adopt_response__descriptor);
-    if (response->pending_id != 0) {
-        output_warning("%s takes effect after the grace period, or when a second "
-                       "administrator runs `strongroom pending confirm %" PRIu64 "`",
-                       request.force ? "--force" : "--retire", response->pending_id);
-        adoption.awaits_force = request.force;
-    }
-    status = await_status(ctx, &adoption, is_handled);
-    if (status == NULL) {
-        return sr_remote_fail(&ctx->remote, &ctx->err);
-    }
-    return print_adoption(ctx, &adoption, status);
+    return EXIT_DONE;
 }
 
 /* ---- list, status, remove-target ---- */
@@ -386,24 +224,16 @@ const struct command backup_commands[] = {
             "list the full backups and their restore test results", "", REMOTE_OPTIONS),
     COMMAND("backup status", "", show_status,
             "print the last backup, lag, and errors of each target", "", REMOTE_OPTIONS),
-    COMMAND(
-        "backup adopt", "[CLUSTER]", adopt_clusters,
-        "take over an old cluster's objects at the targets",
-        "Takes over the objects that related clusters, or only CLUSTER, have left at this "
-        "cluster's targets: those that it was restored, recovered, or promoted from, and "
-        "others that have its subject keys. "
-        "Their subject keys are deleted, so that erasures can complete. Their backups and "
-        "audit segments then expire like this cluster's own. "
-        "Nothing is deleted until this cluster has a tested backup at the target, and no "
-        "other cluster has stored a heartbeat there for a while.",
-        OPTIONS(
-            OPTION("--retire", "also delete their backups, after the grace period and their locks"),
-            OPTION(
-                "--force",
-                "after the grace period, continue although their backups may have writes and audit "
-                "entries that this cluster lacks. Subjects that only they have become unreadable"),
-            WAIT_TIMEOUT_OPTION("exit with 1 after this time; the members continue (default: 1h)")),
-        REMOTE_OPTIONS),
+    COMMAND("backup discard", "CLUSTER", discard_remainder,
+            "give up the remainder of a superseded cluster",
+            "Gives up the records and the changes of access that only the backups of CLUSTER have, "
+            "as `strongroom backup status` lists them now. After erasure.grace_period, or when a "
+            "second administrator confirms, its subject keys are deleted, so that erasures can "
+            "complete. Subjects that this cluster lacks then become unreadable. Its backups expire "
+            "like this cluster's own.\n"
+            "First run `strongroom access merge`, and copy the records that you need from a "
+            "rehearsal.",
+            REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",
             "Removes a target from the catalog, which holds at most 8. Remove it from all "
             "configurations first. Its backups are not deleted.",

@@ -14,6 +14,7 @@
 #include "client/cli/util/output.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/backup/summary.h"
 
 /* Formats @time_ms in UTC, or as "never" if it is 0. */
@@ -138,16 +139,22 @@ static void print_restore_test(const Strongroom__BackupEntry *last)
     }
 }
 
-void backup_print_related(const Strongroom__BackupRelated *related)
+static void print_superseded(const Strongroom__BackupCatalog *catalog,
+                             const Strongroom__SupersededBackups *backups)
 {
-    printf("%s %016" PRIx64 ": %" PRIu64 " backups, %s%s%s\n",
-           related->is_predecessor ? "predecessor" : "related cluster", related->cluster_id,
-           related->backups,
-           !related->adopted       ? "not adopted"
-           : related->backups == 0 ? "adopted"
-           : related->retire       ? "retired; they are deleted when their locks expire"
-                                   : "adopted; they expire like this cluster's own",
-           related->error[0] != 0 ? ": " : "", related->error);
+    static const char *const states[] = {
+        [SR_REMAINDER_NONE] = "inherited; they expire like this cluster's own",
+        [SR_REMAINDER_RECORDS] = "REMAINDER with records that this cluster may lack",
+        [SR_REMAINDER_UNREAD] = "REMAINDER, unread"};
+    printf("  superseded cluster %016" PRIx64 ": %" PRIu64 " backups, up to revision %" PRId64
+           ": %s\n",
+           backups->cluster_id, backups->backups, backups->revision,
+           states[sr_backup_remainder(catalog, backups)]);
+    if (backups->error[0] != 0) {
+        printf("    %s: %s\n",
+               backups->has_keys ? "its subject keys are not deleted yet" : "they did not expire",
+               backups->error);
+    }
 }
 
 static void print_target(const BackupStatus *status, const Strongroom__V1__BackupTarget *target)
@@ -182,11 +189,17 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
                target->prefix_id);
     }
     print_restore_test(summary.last_tested);
-    for (size_t i = 0; i < status->catalog->n_related; i++) {
-        if (strcmp(status->catalog->related[i]->target, target->name) == 0) {
-            fputs("  ", stdout);
-            backup_print_related(status->catalog->related[i]);
+    for (size_t i = 0; i < status->catalog->n_superseded; i++) {
+        const Strongroom__SupersededBackups *backups = status->catalog->superseded[i];
+        if (strcmp(backups->target, target->name) == 0 &&
+            (backups->backups > 0 || backups->has_keys)) {
+            print_superseded(status->catalog, backups);
         }
+    }
+    if (status->rehearsal == NULL && sr_backup_has_unread(status->catalog, target->name)) {
+        puts(
+            "  erasures and purges WAIT, because this target may have legal holds that the cluster "
+            "lacks: see Remainders in docs/operations/takeovers.md");
     }
 }
 

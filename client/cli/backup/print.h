@@ -14,7 +14,5 @@ void backup_print_list(const BackupStatus *status, const char *target);
 void backup_print_list_json(const BackupStatus *status, const char *target);
 /* Prints the progress, lag, and last failure of each target. */
 void backup_print_status(const BackupStatus *status);
-/* Prints one line about a related cluster at one target. */
-void backup_print_related(const Strongroom__BackupRelated *related);
 
 #endif

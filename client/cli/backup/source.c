@@ -24,8 +24,6 @@ const struct command_option source_options[] = {
     OPTION("--keys-from URL", "location of the subject keys, if the target has a subject_keys_url"),
     OPTION("--keys-recovery-key FILE", "decrypt the subject keys and the newest users with this "
                                        "key; they are encrypted only for the newest recovery keys"),
-    OPTION("--keys-signed-by FINGERPRINT",
-           "use the subject keys of a cluster that was restored from this one"),
     OPTION("--profile NAME", "profile in the S3 credentials file"),
     {0}};
 
@@ -55,7 +53,6 @@ int source_parse(const struct command_context *ctx, struct source *source)
                                   .virtual_host = option_is_set(ctx, "--virtual-host")};
     source->target = option_text(ctx, "--target", NULL);
     source->signed_by = option_text(ctx, "--signed-by", NULL);
-    source->subjects.signed_by = option_text(ctx, "--keys-signed-by", NULL);
     /* Leading zeros are optional, because `backup status --json` omits them. */
     const char *cluster = option_text(ctx, "--cluster", NULL);
     int64_t id = 0;
@@ -63,13 +60,9 @@ int source_parse(const struct command_context *ctx, struct source *source)
         return command_usage(ctx, "--cluster %s: must be up to 16 hexadecimal digits", cluster);
     }
     source->cluster_id = (uint64_t)id;
-    for (size_t i = 0; i < 2; i++) {
-        const char *name = i == 0 ? "--signed-by" : "--keys-signed-by";
-        const char *value = option_text(ctx, name, NULL);
-        if (value != NULL && !sr_is_fingerprint(value)) {
-            return command_usage(ctx, "%s %s: must be SHA256: and 64 hexadecimal digits", name,
-                                 value);
-        }
+    if (source->signed_by != NULL && !sr_is_fingerprint(source->signed_by)) {
+        return command_usage(ctx, "--signed-by %s: must be SHA256: and 64 hexadecimal digits",
+                             source->signed_by);
     }
     return EXIT_DONE;
 }
@@ -160,6 +153,31 @@ static int open_subjects(const struct command_context *ctx, struct source *sourc
     return status;
 }
 
+/* After a move to another target, the keys are there, and so may be the only announcement of the
+ * cluster that has stored them. */
+static void find_current_keys(struct source *source)
+{
+    const Strongroom__Announcement *current = source->current.body;
+    if (source->subjects.target != NULL && current != NULL) {
+        (void)sr_announcement_read_current(source->subjects.target, current->generation->cluster_id,
+                                           &source->current_at_keys, &(struct sr_err){0});
+    }
+    const Strongroom__Announcement *at_keys = source->current_at_keys.body;
+    if (current == NULL) {
+        return;
+    }
+    if (at_keys != NULL && at_keys->generation->store_id == current->generation->store_id &&
+        sr_generation_is_higher(at_keys->generation, current->generation)) {
+        current = at_keys;
+    }
+    source->subjects.current_id = current->generation->cluster_id;
+    source->subjects.lineage = current->lineage;
+    if (current->lineage->restored != NULL) {
+        sr_fingerprint(current->lineage->restored->signing_key.data, source->current_signer);
+        source->subjects.current_signer = source->current_signer;
+    }
+}
+
 int source_open(struct command_context *ctx, struct source *source, size_t count,
                 struct sr_err *err)
 {
@@ -179,10 +197,7 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
         (void)sr_announcement_read_current(source->targets[0], source->cluster_id, &source->current,
                                            &ignored);
     }
-    if (source->current.body != NULL) {
-        source->subjects.current_id = source->current.body->generation->cluster_id;
-        source->subjects.lineage = source->current.body->lineage;
-    }
+    find_current_keys(source);
     return SR_OK;
 }
 
@@ -192,6 +207,7 @@ void source_close(struct source *source)
         sr_target_close(source->targets[--source->count]);
     }
     sr_announcement_close(&source->current);
+    sr_announcement_close(&source->current_at_keys);
     sr_target_close(source->subjects.target);
     sr_recovery_private_free(source->subjects_key);
     sr_recovery_private_free(source->key);

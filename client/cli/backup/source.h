@@ -34,6 +34,8 @@ struct source {
     struct sr_target_config settings; /* of the target */
     const char *keys_url;             /* of the subject keys; NULL: they are with the backups */
     struct sr_announcement current;   /* without a body if it is unknown */
+    struct sr_announcement current_at_keys;         /* likewise, where the subject keys are */
+    char current_signer[SR_FINGERPRINT_CHARS + 1];  /* for `subjects` */
     struct sr_target *targets[SOURCE_PARALLEL_MAX]; /* the same target, once per thread */
     size_t count;
 };

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "client/cli/access/witness.h"
 #include "client/cli/core/command.h"
 #include "client/cli/erasure/erase_list.h"
 #include "client/cli/erasure/erase_print.h"
@@ -144,45 +145,19 @@ static bool is_confirmed(const char *what, const char *expected)
     return strcmp(line, expected) == 0;
 }
 
-/* Returns whether a restore from any target would see the request or cancellation of @key_epoch. */
-static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *status,
-                                uint32_t key_epoch)
+static int await_witnesses(struct erase *erase, json_t *result)
 {
-    size_t missing = 0;
-    for (size_t i = 0; i < status->n_holders; i++) {
-        missing += status->holders[i]->is_target;
-        for (size_t k = 0; status->holders[i]->is_target && k < status->state->n_targets; k++) {
-            const Strongroom__ErasureTarget *target = status->state->targets[k];
-            missing -= strcmp(target->name, status->holders[i]->name) == 0 &&
-                       target->key_epoch >= key_epoch;
-        }
-    }
-    return missing == 0;
-}
-
-static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result)
-{
-    uint64_t deadline_ns =
-        sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
-    bool is_uploaded = false;
-    while (!(is_uploaded = fetch_status(erase) && all_targets_updated(erase->status, key_epoch)) &&
-           sr_clock_monotonic_ns() < deadline_ns) {
-        progress_show("waiting for the backup targets");
-        (void)usleep(POLL_MS * 1000);
-    }
-    json_object_set_new(result, "uploaded", json_boolean(is_uploaded));
+    bool is_witnessed =
+        witness_wait(erase->remote, (uint64_t)erase->wait_seconds * 1000, &erase->err);
+    json_object_set_new(result, "uploaded", json_boolean(is_witnessed));
     json_object_set_new(result, "complete", json_false());
     output_result(
         result, "%s",
         erase->cancels
             ? ""
             : "until then, --cancel undoes this, and a second administrator can --confirm it\n");
-    if (is_uploaded || erase->wait_seconds == 0) {
-        return EXIT_DONE;
-    }
-    return output_failure(
-        NAME, EXIT_UNKNOWN, "`" NAME " --status` prints the errors of each target",
-        "this is in effect, but has not reached all backup targets: a restore would undo it");
+    return is_witnessed || erase->wait_seconds == 0 ? EXIT_DONE
+                                                    : witness_fail(erase->remote, &erase->err);
 }
 
 /* Whether erasure @number waits for former key holders, and for nothing that the cluster can do. */
@@ -276,7 +251,6 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     int code = check_subjects(erase, list.subjects, list.count);
     /* A repeated command also waits for the changes of the first. */
     list.last_erasure = erase->status->state->erasures;
-    list.key_epoch = erase->status->state->hidden_epoch;
     code = code == EXIT_DONE ? erase_list_send(&list, ctx, method_of(erase), erase->reason) : code;
     if (code != EXIT_DONE) {
         return code;
@@ -293,7 +267,7 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
                                (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
                                (json_int_t)list.skipped);
     code = list.hidden == 0 && !erase->cancels ? await_completion(erase, list.last_erasure, result)
-                                               : await_targets(erase, list.key_epoch, result);
+                                               : await_witnesses(erase, result);
     size_t were_done = erase->cancels ? list.visible : list.erased;
     if (list.skipped > were_done) {
         return output_failure(
@@ -322,8 +296,7 @@ static int erase_subject(struct erase *erase)
         if (!erase->cancels && response->hidden->records == 0) {
             output_warning("this subject has no current records: check the spelling");
         }
-        return await_targets(erase, response->key_epoch,
-                             erase_print_hidden(response->hidden, erase->cancels));
+        return await_witnesses(erase, erase_print_hidden(response->hidden, erase->cancels));
     }
     if (response == NULL || response->erasure == NULL) {
         return sr_remote_fail(erase->remote, &erase->err);

@@ -128,7 +128,6 @@ static void count(struct erase_list *list, const Strongroom__V1__EraseResponse *
     list->hidden += entry == NULL;
     list->empty += records == 0;
     list->records += records;
-    list->key_epoch = response->key_epoch > list->key_epoch ? response->key_epoch : list->key_epoch;
     if (entry != NULL && entry->number > list->last_erasure) {
         list->last_erasure = entry->number;
     }

@@ -23,7 +23,6 @@ struct erase_list {
     size_t visible; /* likewise, without any erasure */
     uint64_t records;
     uint64_t last_erasure; /* its number */
-    uint32_t key_epoch;    /* of the last request or cancellation */
 };
 
 /* Reads one subject from each nonempty line of @path, which is "-" for standard input. SR_INVALID:

@@ -116,15 +116,15 @@ uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *statu
     return last_ms;
 }
 
-static json_t *print_related(const Strongroom__V1__ReadableBackup *backup)
+static json_t *print_superseded(const Strongroom__V1__ReadableBackup *backup)
 {
     char date[SR_RFC3339_CHARS];
     output_result(NULL,
-                  "  target %-12s the backups of the related cluster %016" PRIx64 ", until %s\n",
+                  "  target %-12s the backups of the superseded cluster %016" PRIx64 ", until %s\n",
                   backup->target, backup->cluster_id,
                   backup->expires_ms != 0 ? sr_rfc3339_text(backup->expires_ms, date)
-                                          : "`strongroom backup adopt` lets them expire");
-    return json_pack("{ss ss so sI}", "target", backup->target, "type", "related", "cluster",
+                                          : "`strongroom backup discard` lets them expire");
+    return json_pack("{ss ss so sI}", "target", backup->target, "type", "superseded", "cluster",
                      sr_json_id(backup->cluster_id), "expires_ms", (json_int_t)backup->expires_ms);
 }
 
@@ -144,7 +144,7 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
         if (backup->cluster_id != 0) {
-            json_array_append_new(list, print_related(backup));
+            json_array_append_new(list, print_superseded(backup));
             continue;
         }
         char name[48] = "incremental backups up to";

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "base/rfc3339.h"
+#include "client/cli/access/witness.h"
 #include "client/cli/util/text.h"
 #include "proto/message.h"
 
@@ -83,7 +84,7 @@ static int change(struct command_context *ctx, const char *method, const char *d
                       "`strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
     }
-    return EXIT_DONE;
+    return witness_await(&ctx->remote);
 }
 
 static int place(struct command_context *ctx)

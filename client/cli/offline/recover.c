@@ -46,6 +46,7 @@ struct recover {
     /* The highest generation in the lineage file of any source; number 0: none. */
     Strongroom__Generation newest;
     struct sr_policy_cache old_policy; /* of the most recent source; the takeover borrows from it */
+    struct sr_backup_secret *old_secret; /* likewise; NULL: that cluster made no backups */
     struct takeover takeover;
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
@@ -163,13 +164,12 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     }
     sr_policy_cache_refresh(&recover->old_policy, best->store);
     bool has_policy = recover->old_policy.version > 0;
-    /* A cluster without backups has no secret. */
-    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
-    (void)sr_store_backup_secret(best->store, &secret, &(struct sr_err){0});
-    struct sr_archive_keyring keyring = {.secret = secret};
+    (void)sr_store_backup_secret(best->store, &recover->old_secret, &(struct sr_err){0});
+    struct sr_archive_keyring keyring = {.secret = recover->old_secret};
     struct takeover_parent parent = {
         .index = sr_store_applied_index(best->store),
-        .keyring = secret != NULL ? &keyring : NULL,
+        .store = best->store,
+        .keyring = keyring.secret != NULL ? &keyring : NULL,
         .generation = sr_generation_of(membership, membership->lineage, best->cluster_id),
         .revision = sr_store_revision(best->store),
         .signing_key = sr_bytes_from(catalog->public_key),
@@ -183,6 +183,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
         takeover_rehearse(takeover, recover->config, &parent);
         return SR_OK;
     }
+    sr_inherited_add_catalog(&takeover->inherited, catalog, parent.generation.cluster_id);
     if (sr_generation_is_higher(&recover->newest, &parent.generation)) {
         parent.superseded_by = recover->newest;
         losses_add(&takeover->losses, NULL,
@@ -248,6 +249,7 @@ static int recover_cluster(struct recover *recover)
     int status = recover_from_sources(recover);
     takeover_close(&recover->takeover);
     sr_policy_cache_close(&recover->old_policy);
+    sr_backup_secret_free(recover->old_secret);
     for (size_t i = 0; i < recover->opened; i++) {
         sr_recovery_source_close(&recover->sources[i]);
     }

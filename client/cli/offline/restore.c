@@ -52,7 +52,8 @@ struct restore {
     struct takeover takeover;
     struct sr_config *config;
     struct sr_plan *plan;
-    struct sr_destination destination; /* of data_dir */
+    struct sr_subject_keys_name keys_head; /* that the plan has found; zero: none */
+    struct sr_destination destination;     /* of data_dir */
     char *data_dir; /* the configured value, restored before the configuration is freed */
     int lock_fd;
     struct sr_plan_exclusion excluded[RESTORE_EXCLUDED_MAX]; /* corrupt archives to skip */
@@ -95,19 +96,16 @@ static void suggest_salvage(const struct restore *restore)
 static int check_subject_keys(struct restore *restore)
 {
     struct sr_buf keys = {0};
+    struct sr_subject_source subjects = restore->source.subjects;
+    subjects.fetched = &restore->keys_head;
     int status = sr_subject_keys_for(
-        restore->plan, &restore->source.subjects, restore->source.targets[0],
+        restore->plan, &subjects, restore->source.targets[0],
         (struct sr_archive_keyring){.recovery_private = restore->source.key}, &keys, &restore->err);
     sr_buf_wipe(&keys);
     if (status == SR_KEY) {
         restore_print_error(
             "use --keys-recovery-key FILE to specify a newer recovery key for the subject keys");
     } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        uint64_t current_id = restore->source.subjects.current_id;
-        if (current_id != 0 && current_id != restore->plan->cluster_id) {
-            restore_print_error("if the current cluster has adopted this one, it has the "
-                                "subject keys: pass its fingerprint as --keys-signed-by");
-        }
         restore_print_error("use --keys-from URL to specify another location of the subject keys, "
                             "such as another target. If they are lost, --stale-keys uses older "
                             "ones, and --drop-keyless restores the other records");
@@ -366,8 +364,31 @@ static void read_later_backups(struct restore *restore)
                                        .keyring_count = list_keyrings(restore, keyrings),
                                        .skipped_index = restored_index(restore),
                                        .reached_index = restored_index(restore)};
-    if (plan->newest->body->index > source.skipped_index || plan->unreadable > 0) {
-        takeover_read_source(&restore->takeover, &source, restore->source.settings.url);
+    bool is_restored = plan->newest->body->index <= source.skipped_index && plan->unreadable == 0 &&
+                       plan->until_revision == 0 && plan->until_ms == 0;
+    takeover_read_source(&restore->takeover, &source, restore->source.settings.url,
+                         is_restored ? plan : NULL);
+}
+
+/* Any writer of the target can announce a generation and store subject keys for it, which show
+ * everyone as erased. Those of a promoted cluster need no check: its signer succeeds the old one.
+ */
+static void check_successor_keys(struct restore *restore, const struct takeover_parent *parent)
+{
+    const Strongroom__Lineage *lineage = restore->source.subjects.lineage;
+    char text[SR_GENERATION_TEXT_BYTES];
+    if (restore->keys_head.cluster_id != restore->source.subjects.current_id || lineage == NULL ||
+        lineage->restored == NULL ||
+        !sr_generation_is_higher(lineage->restored->generation, &parent->generation)) {
+        return;
+    }
+    const struct sr_policy *policy =
+        parent->policy != NULL ? parent->policy : &restore->config->policy;
+    if (!takeover_is_signed(&restore->takeover, policy, lineage->restored)) {
+        losses_add(&restore->takeover.losses, "pass the key that signed it as --takeover-key",
+                   "the subject keys are those of %s, which no known takeover key has signed: any "
+                   "erasures that they show may be forged",
+                   sr_generation_text(lineage->restored->generation, text));
     }
 }
 
@@ -391,6 +412,11 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
             (struct sr_control_stamp){parent.generation.number, parent.generation.start_ms,
                                       parent.generation.cluster_id, parent.index};
     }
+    check_successor_keys(restore, &parent);
+    sr_inherited_add_all(&restore->takeover.inherited, plan->newest->body->inherited,
+                         plan->newest->body->n_inherited);
+    restore->takeover.may_lack_keys =
+        restore->source.subjects.drops_keyless || restore->source.subjects.may_be_stale;
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     if (restore->rehearsal_ms != 0) {
         takeover_rehearse(&restore->takeover, restore->config, &parent);

@@ -178,12 +178,16 @@ static void list_target_losses(struct takeover *takeover, const struct takeover_
     struct losses *losses = &takeover->losses;
     const char *url = target->settings.url;
     if (!takeover_target_is_usable(target)) {
+        takeover->has_missed_sources = true;
         losses_add(losses, target->err.text,
                    "%s cannot be %s. A cluster that uses it may be running, and stops once the new "
                    "one can write there",
-                   url, target->is_readable ? "written" : "read");
+                   url,
+                   target->is_readable ? "written"
+                                       : "read: any later changes there are not included");
     } else if (target->is_in_policy && !target->is_source && target->announced.count == 0 &&
                target->newest_revision == 0) {
+        takeover->has_missed_sources = true;
         losses_add(losses, "check its mount, or its endpoint",
                    "%s has nothing of this store, although the old cluster's policy names it", url);
     }
@@ -281,6 +285,7 @@ static int list_losses(struct takeover *takeover, const struct takeover_parent *
     for (size_t i = 0; i < takeover->target_count; i++) {
         list_target_losses(takeover, &takeover->targets[i], parent);
     }
+    takeover_list_other_histories(takeover, parent);
     list_missing_key(takeover, &parent->generation, parent, policy);
     for (size_t i = 0; i < takeover->clusters.count; i++) {
         const struct takeover_cluster *cluster = &takeover->clusters.list[i];
@@ -316,8 +321,8 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
 {
     const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
     const Strongroom__Generation *generation = &parent->generation;
-    struct sr_control_stamp known = parent->policy_stamp;
     size_t surveyed = 0;
+    takeover->policy_stamp = parent->policy_stamp;
     sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
     /* The configuration can be later than the source, and name a target that it does not know. */
     add_targets(takeover, config, &config->policy, false);
@@ -334,12 +339,14 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
         SR_AUTO(sr_policy_close) struct sr_policy excess = {0};
         bool has_space = round < SR_LATER_POLICIES_MAX;
         struct sr_policy *later = has_space ? &takeover->later_policies[round] : &excess;
-        if (!sr_control_later_policy(sr_buf_bytes(&takeover->control_rows), &known, later)) {
+        if (!sr_control_later_policy(sr_buf_bytes(&takeover->control_rows), &takeover->policy_stamp,
+                                     later)) {
             return;
         }
         if (has_space) {
             add_targets(takeover, config, later, true);
         } else {
+            takeover->has_missed_sources = true;
             losses_add(&takeover->losses, "restore from the last target that was read",
                        "the backups have moved too often: there may be later targets");
         }
@@ -405,9 +412,8 @@ static int error_of(const struct takeover_target *target, struct sr_err *err)
 
 /* Building the directory can take hours, so whatever has changed since the plan fails the command.
  * Its next run lists that as a loss. */
-static int announce(void *arg, struct sr_err *err)
+static int announce(struct takeover *takeover, struct sr_err *err)
 {
-    struct takeover *takeover = arg;
     uint64_t store_id = takeover->generation->generation->store_id;
     struct takeover_target *usable[TAKEOVER_TARGETS_MAX];
     size_t count = 0;
@@ -431,6 +437,19 @@ static int announce(void *arg, struct sr_err *err)
     return SR_OK;
 }
 
+static int announce_and_read(void *arg, const struct sr_create_history *history,
+                             struct sr_create_inheritance *ret, struct sr_err *err)
+{
+    struct takeover *takeover = arg;
+    SR_TRY(announce(takeover, err));
+    SR_TRY_PREFIX(takeover_read_again(takeover, err), err, "after the announcement");
+    takeover_list_inherited(takeover, history);
+    *ret = (struct sr_create_inheritance){.later_rows = sr_buf_bytes(&takeover->later_rows),
+                                          .inherited = &takeover->inherited,
+                                          .has_missed_sources = takeover->has_missed_sources};
+    return SR_OK;
+}
+
 struct sr_create_takeover takeover_for_create(struct takeover *takeover)
 {
     if (takeover->generation == NULL) {
@@ -442,7 +461,7 @@ struct sr_create_takeover takeover_for_create(struct takeover *takeover)
         .parent_key = {takeover->parent_key, takeover->has_parent_key ? SR_SIGNING_BYTES : 0},
         .abandoned_clusters = takeover->abandoned_clusters,
         .abandoned_count = takeover->abandoned_count,
-        .announce = announce,
+        .announce = announce_and_read,
         .arg = takeover};
 }
 
@@ -459,6 +478,8 @@ void takeover_close(struct takeover *takeover)
     }
     sr_message_free(takeover->generation);
     sr_backup_secret_free(takeover->backup_secret);
+    takeover_close_reads(takeover);
     sr_buf_wipe(&takeover->control_rows);
+    sr_buf_wipe(&takeover->later_rows);
     losses_close(&takeover->losses);
 }

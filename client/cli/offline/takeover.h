@@ -9,8 +9,11 @@
  *   3. watch the heartbeats for one timeout, to find out whether a cluster is running;
  *   4. print each loss, and get the operator's consent to exactly those (consent.h);
  *   5. sign a generation above all that were seen;
- *   6. once the caller has built the data directory with those rows, announce it, and read the
- *      announcements again.
+ *   6. once the caller has built the state with those rows, announce it, and read the
+ *      announcements again;
+ *   7. read the backups that have arrived since step 2. The old cluster counts a change as
+ * witnessed only if it sees no announcement afterward, so none of those is missed (decision 0204);
+ *   8. list the backups that the new cluster has inherited. All others are remainders.
  *
  * Nothing before step 6 affects any cluster. After a crash, the command is run again, which only
  * uses up a number. A rehearsal runs only steps 1 and 2, and writes nothing. Every function blocks.
@@ -38,6 +41,7 @@ struct takeover_parent {
     /* The caller has all control rows up to that index. A disk may not, because its last entries
      * may never have been committed. */
     bool has_rows;
+    struct sr_store *store; /* the history of a disk; NULL: a restore has none yet */
     const struct sr_archive_keyring *keyring; /* also decrypts its backups; may be NULL */
     struct sr_bytes signing_key;              /* of its backups; empty: it has none */
     const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
@@ -55,7 +59,13 @@ struct takeover {
     const struct sr_recovery_private
         *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_keys */
     size_t key_count;
+    struct sr_inherited inherited; /* the caller adds what its source had inherited */
+    bool may_lack_keys;            /* the caller sets it: then no backup counts as inherited */
     /* The rest is private. */
+    struct takeover_read *reads;          /* a list, newest first */
+    struct sr_buf later_rows;             /* of step 7 */
+    struct sr_control_stamp policy_stamp; /* of the latest policy whose targets were read */
+    bool has_missed_sources;
     struct takeover_target targets[TAKEOVER_TARGETS_MAX];
     size_t target_count;
     struct takeover_clusters clusters;
@@ -86,22 +96,35 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
 /* Instead of that, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
 void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
                        const struct takeover_parent *parent);
-/* Returns the arguments with which sr_create runs step 6. They borrow from @takeover, and are zero
- * if it was not planned, as for a rehearsal. */
+/* Returns the arguments with which sr_create runs steps 6 to 8. They borrow from @takeover, and are
+ * zero if it was not planned, as for a rehearsal. */
 struct sr_create_takeover takeover_for_create(struct takeover *takeover);
 void takeover_close(struct takeover *takeover);
 
 /* ---- takeover_control.c ---- */
 
 /* Adds the rows of @source, which is at @url, to takeover->control_rows. If some cannot be read,
- * that is a loss. */
+ * that is a loss. Its targets, its keys, and @url must outlive @takeover. This is for the target
+ * that a restore gets its records from. With @plan, the restore itself reads all of those rows. */
 void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
-                          const char *url);
+                          const char *url, const struct sr_plan *plan);
+/* Whether a key of the operator, or a takeover key of @policy, has signed @restored. */
+bool takeover_is_signed(const struct takeover *takeover, const struct sr_policy *policy,
+                        const Strongroom__SignedGeneration *restored);
 /* For takeover_plan: does that for each surveyed target, and each cluster from @parent on that it
  * has not read there yet.
  * @policy is the parent's, or stands in for it. */
 void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
                            const struct sr_policy *policy);
+/* For takeover_plan: adds a loss for each target whose backups of @parent end before its disk does,
+ * but are not known to be of the same history. */
+void takeover_list_other_histories(struct takeover *takeover, const struct takeover_parent *parent);
+/* Step 7. SR_REJECTED: there is a loss that the operator has not accepted. Or the target's error.
+ */
+int takeover_read_again(struct takeover *takeover, struct sr_err *err);
+/* Step 8: completes takeover->inherited. */
+void takeover_list_inherited(struct takeover *takeover, const struct sr_create_history *history);
+void takeover_close_reads(struct takeover *takeover);
 /* Sets @ret to the stamp of the policy in the flushed @store, or to zero. Fails as sr_control_read.
  */
 int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *ret,

@@ -10,6 +10,7 @@
  * written since may be an attacker's.
  */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "client/cli/offline/takeover.h"
@@ -19,31 +20,91 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/control/rows.h"
 #include "storage/state/control/values.h"
+#include "storage/state/history/time_search.h"
 
-void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
-                          const char *url)
+/* The backups of one cluster at one target, with what is needed to read them again. */
+struct takeover_read {
+    struct takeover_read *next;
+    const char *url;
+    bool is_source; /* the new cluster gets its records from them */
+    struct sr_control_source source;
+    uint8_t signers[2][SR_SIGNING_BYTES];
+    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    struct sr_fetched_backups fetched;
+};
+
+static struct takeover_read *add_read(struct takeover *takeover,
+                                      const struct sr_control_source *source, const char *url)
+{
+    struct takeover_read *read = sr_zalloc(sizeof(*read));
+    read->next = takeover->reads;
+    read->url = url;
+    read->source = *source;
+    for (size_t i = 0; i < 2; i++) {
+        if (source->signers[i] != NULL) {
+            read->source.signers[i] =
+                memcpy(read->signers[i], source->signers[i], SR_SIGNING_BYTES);
+        }
+    }
+    for (size_t i = 0; i < source->keyring_count; i++) {
+        read->keyrings[i] = source->keyrings[i];
+    }
+    read->source.keyrings = read->keyrings;
+    takeover->reads = read;
+    return read;
+}
+
+void takeover_close_reads(struct takeover *takeover)
+{
+    while (takeover->reads != NULL) {
+        struct takeover_read *next = takeover->reads->next;
+        sr_free(takeover->reads);
+        takeover->reads = next;
+    }
+}
+
+/* A loss that the list has already is not added again, so the caller can count the new ones. */
+static void fetch(struct takeover *takeover, struct takeover_read *read, struct sr_buf *rows)
 {
     struct sr_err err = {0};
-    progress_show("reading the users, holds, and erasures at %s", url);
-    int status = sr_control_fetch(source, &takeover->control_rows, &err);
+    char loss[2 * SR_ERR_TEXT_MAX];
+    progress_show("reading the users, holds, and erasures at %s", read->url);
+    int status = sr_control_fetch(&read->source, rows, &read->fetched, &err);
+    sr_control_merge(rows);
+    if (status == SR_OK) {
+        return;
+    }
     if (status == SR_KEY) {
         (void)sr_err_prefix(&err, "pass a later recovery key as --takeover-key");
     }
-    if (status != SR_OK) {
-        losses_add(&takeover->losses, err.text,
+    takeover->has_missed_sources = true;
+    (void)snprintf(loss, sizeof(loss),
                    "%s has backups of cluster %016" PRIx64 " that cannot be read: their changes of "
                    "users, the policy, holds, and erasures are not included",
-                   url, source->cluster_id);
+                   read->url, read->source.cluster_id);
+    if (!losses_include(&takeover->losses, loss)) {
+        losses_add(&takeover->losses, err.text, "%s", loss);
     }
-    sr_control_merge(&takeover->control_rows);
+}
+
+void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
+                          const char *url, const struct sr_plan *plan)
+{
+    struct takeover_read *read = add_read(takeover, source, url);
+    read->is_source = true;
+    if (plan != NULL) {
+        sr_fetched_backups_of(plan, &read->fetched);
+    } else {
+        fetch(takeover, read, &takeover->control_rows);
+    }
 }
 
 /* ---- Signers ---- */
 
 /* The operator's own keys count too, because a later cluster may have listed other keys than the
  * parent did. */
-static bool is_signed_by_operator(const struct takeover *takeover, const struct sr_policy *policy,
-                                  const Strongroom__SignedGeneration *restored)
+bool takeover_is_signed(const struct takeover *takeover, const struct sr_policy *policy,
+                        const Strongroom__SignedGeneration *restored)
 {
     for (size_t i = 0; i < takeover->key_count; i++) {
         if (sr_generation_is_signed_by(restored, takeover->keys[i]->public_half.signing_key)) {
@@ -71,7 +132,7 @@ static bool find_signing_key(const struct takeover *takeover,
         const Strongroom__SignedGeneration *restored = announcement.body->lineage->restored;
         if (restored != NULL &&
             sr_generation_is_higher(restored->generation, &parent->generation) &&
-            is_signed_by_operator(takeover, policy, restored)) {
+            takeover_is_signed(takeover, policy, restored)) {
             memcpy(ret_key, restored->signing_key.data, SR_SIGNING_BYTES);
             return true;
         }
@@ -91,7 +152,7 @@ static void read_target(struct takeover *takeover, struct takeover_target *targe
         source.cluster_id = parent->generation.cluster_id;
         source.skipped_index = parent->has_rows ? parent->index : 0;
         source.reached_index = parent->index;
-        takeover_read_source(takeover, &source, target->settings.url);
+        fetch(takeover, add_read(takeover, &source, target->settings.url), &takeover->control_rows);
     }
     target->has_parent_rows = true;
     source.skipped_index = source.reached_index = 0;
@@ -103,7 +164,8 @@ static void read_target(struct takeover *takeover, struct takeover_target *targe
             source.cluster_id = generation->cluster_id;
             source.signers[1] =
                 find_signing_key(takeover, generation, parent, policy, key) ? key : NULL;
-            takeover_read_source(takeover, &source, target->settings.url);
+            fetch(takeover, add_read(takeover, &source, target->settings.url),
+                  &takeover->control_rows);
         }
     }
 }
@@ -128,6 +190,103 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
         }
     }
     progress_clear();
+}
+
+/* ---- After the announcement ---- */
+
+static int read_later(struct takeover *takeover, struct takeover_read *read, struct sr_err *err)
+{
+    const struct sr_fetched_backups before = read->fetched;
+    struct sr_newest_names names;
+    SR_TRY(sr_list_newest_names(read->source.targets.list[0], read->source.cluster_id,
+                                before.last_full, before.last_incremental, &names, err));
+    if (!names.has_later) {
+        return SR_OK;
+    }
+    if (before.index > read->source.skipped_index) {
+        read->source.skipped_index = before.index;
+    }
+    fetch(takeover, read, &takeover->later_rows);
+    /* The loss of a running cluster covers its later writes. Any other was thought to be down. */
+    if (read->fetched.revision > before.revision && before.digest_count > 0 &&
+        !takeover->stops_running_cluster) {
+        return sr_err_set(err, SR_REJECTED, "%s has meanwhile received later writes", read->url);
+    }
+    return SR_OK;
+}
+
+int takeover_read_again(struct takeover *takeover, struct sr_err *err)
+{
+    size_t accepted = takeover->losses.count;
+    for (struct takeover_read *read = takeover->reads; read != NULL; read = read->next) {
+        SR_TRY(read_later(takeover, read, err));
+    }
+    progress_clear();
+    if (takeover->losses.count > accepted) {
+        return sr_err_set(err, SR_REJECTED, "there is a further loss, which is listed above");
+    }
+    struct sr_control_stamp policy = sr_control_policy_stamp(sr_buf_bytes(&takeover->later_rows));
+    if (sr_control_stamp_compare(policy, takeover->policy_stamp) > 0) {
+        return sr_err_set(err, SR_REJECTED,
+                          "the old cluster has meanwhile changed its policy, which may name "
+                          "further targets");
+    }
+    return SR_OK;
+}
+
+/* ---- Inheritance ---- */
+
+/* Whether the disk's own catalog has recorded these backups. */
+static bool is_recorded(const struct takeover *takeover, const struct sr_fetched_backups *fetched)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < fetched->digest_count; i++) {
+        for (size_t k = 0; k < takeover->inherited.count; k++) {
+            const Strongroom__InheritedBackup *known = takeover->inherited.list[k];
+            found += known->has_records &&
+                     memcmp(known->manifest_sha256.data, fetched->digests[i], SR_SHA256_BYTES) == 0;
+        }
+    }
+    return found == fetched->digest_count;
+}
+
+/* Disks that were rolled back reuse revisions, so a lower revision does not show that a backup is a
+ * part of their history. */
+void takeover_list_other_histories(struct takeover *takeover, const struct takeover_parent *parent)
+{
+    for (const struct takeover_read *read = takeover->reads; read != NULL; read = read->next) {
+        const struct sr_fetched_backups *fetched = &read->fetched;
+        if (parent->store != NULL && fetched->cluster_id == parent->generation.cluster_id &&
+            fetched->revision <= parent->revision && !is_recorded(takeover, fetched) &&
+            !sr_history_has(parent->store, fetched->revision, fetched->commit_ms)) {
+            losses_add(&takeover->losses, "to keep them, restore from that target",
+                       "%s has backups that are not known to be of the disks' history: their "
+                       "writes may not be included",
+                       read->url);
+        }
+    }
+}
+
+static bool has_records(const struct takeover_read *read, const struct sr_create_history *history)
+{
+    const struct sr_fetched_backups *fetched = &read->fetched;
+    if (fetched->revision == history->revision &&
+        (read->is_source || fetched->commit_ms == history->commit_ms)) {
+        return true;
+    }
+    return sr_history_has(history->store, fetched->revision, fetched->commit_ms);
+}
+
+void takeover_list_inherited(struct takeover *takeover, const struct sr_create_history *history)
+{
+    struct sr_inherited *inherited = &takeover->inherited;
+    for (const struct takeover_read *read = takeover->reads; read != NULL; read = read->next) {
+        sr_inherited_add_fetched(inherited, &read->fetched, has_records(read, history));
+    }
+    /* Another target may have the only keys of the subjects that this cluster has lost. */
+    for (size_t i = 0; takeover->may_lack_keys && i < inherited->count; i++) {
+        inherited->list[i]->has_records = false;
+    }
 }
 
 /* ---- Later policies ---- */

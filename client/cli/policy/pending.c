@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements `strongroom pending`, which lists, confirms, and cancels the actions that wait for the
- * grace period: policies, adoptions of backups, releases of holds, purges, and erasures. An
+ * grace period: policies, discards of remainders, releases of holds, purges, and erasures. An
  * erasure's ID is its subject.
  */
 #include <inttypes.h>
@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "client/cli/access/witness.h"
 #include "client/cli/erasure/erase.h"
 #include "client/cli/policy/policy.h"
 #include "client/cli/util/text.h"
@@ -45,17 +46,14 @@ static void print_named(json_t *object, const char *field, ProtobufCBinaryData n
     json_object_update_new(object, details);
 }
 
-static void print_adoption(json_t *object, const Strongroom__V1__PendingAdoption *adoption)
+static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *discard)
 {
-    json_t *clusters = json_array();
-    const char *what = !adoption->forced  ? "the backups"
-                       : adoption->retire ? "the backups and all subject keys"
-                                          : "all subject keys";
-    for (size_t i = 0; i < adoption->n_clusters; i++) {
-        json_array_append_new(clusters, sr_json_id(adoption->clusters[i]));
-        output_result(NULL, "- %s of cluster %016" PRIx64 "\n", what, adoption->clusters[i]);
-    }
-    json_object_set_new(object, "clusters", clusters);
+    json_object_set_new(object, "cluster", sr_json_id(discard->cluster_id));
+    json_object_set_new(object, "revision", json_integer(discard->revision));
+    output_result(NULL,
+                  "- what only the backups of cluster %016" PRIx64 " have, up to revision %" PRId64
+                  "\n",
+                  discard->cluster_id, discard->revision);
 }
 
 static bool print_policy(json_t *object, const Strongroom__V1__PolicyState *state,
@@ -83,8 +81,8 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
     case SR_ACTION_KIND(POLICY):
         is_readable = print_policy(object, state, action->policy, err);
         break;
-    case SR_ACTION_KIND(ADOPTION):
-        print_adoption(object, action->adoption);
+    case SR_ACTION_KIND(DISCARD):
+        print_discard(object, action->discard);
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         text_to_json(object, "index", strongroom_text(action->drop_index));
@@ -152,7 +150,7 @@ static int decide(struct command_context *ctx, bool confirms)
     output_result(json_pack("{ss sI sI}", "done", done, "id", (json_int_t)request.id, "version",
                             (json_int_t)response->version),
                   "%s: %s\n", id, done);
-    return EXIT_DONE;
+    return witness_await(&ctx->remote);
 }
 
 static int confirm(struct command_context *ctx)
@@ -169,7 +167,7 @@ static int cancel(struct command_context *ctx)
 
 const struct command pending_commands[] = {
     GROUP("pending", "list, confirm, and cancel the actions that wait for the grace period",
-          "A policy that weakens protection, the retirement of backups, the release of a legal "
+          "A policy that weakens protection, the discarding of a remainder, the release of a legal "
           "hold, a purge, and the destruction of a "
           "subject's key wait for erasure.grace_period, or for a second administrator."),
     COMMAND(

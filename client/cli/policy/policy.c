@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/cli/access/witness.h"
 #include "proto/pending_action.h"
 #include "storage/policy/diff.h"
 
@@ -195,12 +196,12 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
                       "not in effect yet: it waits for the grace period, or until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
-        return EXIT_DONE;
+        return witness_await(&ctx->remote);
     }
     policy_await_version(&ctx->remote, response->version);
     output_result(result, "%s: version %" PRIu64 "\n", response->changed ? "applied" : "no changes",
                   response->version);
-    return EXIT_DONE;
+    return witness_await(&ctx->remote);
 }
 
 static int compare_with(struct command_context *ctx, const struct sr_policy *policy)

@@ -181,6 +181,13 @@ void sr_remote_allow_key_source(struct sr_remote *remote, unsigned count)
     }
 }
 
+void sr_remote_set_password(struct sr_remote *remote, const char *password)
+{
+    strongroom_close(remote->client);
+    remote->client = NULL;
+    (void)snprintf(remote->password, INPUT_PASSWORD_BYTES, "%s", password);
+}
+
 void sr_remote_close(struct sr_remote *remote)
 {
     strongroom_close(remote->client);

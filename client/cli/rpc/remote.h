@@ -50,6 +50,8 @@ void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other
 /* Extends the default timeout of @remote, which is open, for a call in which the node may run its
  * encryption.master_key.command @count times. A timeout that the user gave stays as it is. */
 void sr_remote_allow_key_source(struct sr_remote *remote, unsigned count);
+/* Makes the next call of @remote, which has a user, log in with @password. */
+void sr_remote_set_password(struct sr_remote *remote, const char *password);
 void sr_remote_close(struct sr_remote *remote);
 /* Returns the library's configuration for a client without a thread. It points into @remote. */
 struct strongroom_config sr_remote_config(const struct sr_remote *remote);

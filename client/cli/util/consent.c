@@ -16,6 +16,12 @@
 
 #define DIGEST_BYTES 6 /* it prevents mistakes, not attacks, and an operator types it */
 
+void losses_add_unprinted(struct losses *losses, const char *text)
+{
+    sr_buf_append(&losses->texts, text, strlen(text) + 1);
+    losses->count++;
+}
+
 void losses_add(struct losses *losses, const char *detail, const char *format, ...)
 {
     char text[2 * SR_ERR_TEXT_MAX];
@@ -23,8 +29,7 @@ void losses_add(struct losses *losses, const char *detail, const char *format, .
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args); /* NOLINT: args is set */
     va_end(args);
-    sr_buf_append(&losses->texts, text, strlen(text) + 1);
-    losses->count++;
+    losses_add_unprinted(losses, text);
 
     json_t *json = json_pack("{ss}", "type", "loss");
     sr_json_set_text(json, "text", text);
@@ -45,17 +50,18 @@ bool losses_include(const struct losses *losses, const char *text)
     return false;
 }
 
-static bool agrees_on_terminal(void)
+static bool agrees_on_terminal(const char *noun)
 {
     char line[16];
     if (isatty(STDIN_FILENO) != 1) {
         return false;
     }
-    fputs("Type yes to accept these losses: ", stderr);
+    fprintf(stderr, "Type yes to accept these %s: ", noun);
     return fgets(line, sizeof(line), stdin) != NULL && strcmp(line, "yes\n") == 0;
 }
 
-int losses_get_consent(const struct losses *losses, const char *accepted, struct sr_err *err)
+int losses_get_consent_as(const struct losses *losses, const struct consent_wording *wording,
+                          const char *accepted, struct sr_err *err)
 {
     uint8_t digest[SR_SHA256_BYTES];
     char text[2 * DIGEST_BYTES + 1];
@@ -65,15 +71,25 @@ int losses_get_consent(const struct losses *losses, const char *accepted, struct
     SR_TRY(sr_sha256(sr_buf_bytes(&losses->texts), digest, err));
     (void)sr_hex(digest, DIGEST_BYTES, text);
     (void)fflush(stdout); /* the list precedes the question */
-    if (accepted != NULL ? strcmp(accepted, text) == 0 : agrees_on_terminal()) {
+    if (accepted != NULL ? strcmp(accepted, text) == 0 : agrees_on_terminal(wording->noun)) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_REJECTED,
-                      "%s. For an exercise, use --rehearsal. Otherwise remove their causes, or add "
-                      "--accept %s",
-                      accepted != NULL ? "the losses are not those that --accept names"
-                                       : "this takeover has the losses that are listed above",
-                      text);
+    if (accepted != NULL) {
+        return sr_err_set(err, SR_REJECTED,
+                          "the %s are not those that --accept names. %s --accept %s", wording->noun,
+                          wording->advice, text);
+    }
+    return sr_err_set(err, SR_REJECTED, "this %s has the %s that are listed above. %s --accept %s",
+                      wording->action, wording->noun, wording->advice, text);
+}
+
+int losses_get_consent(const struct losses *losses, const char *accepted, struct sr_err *err)
+{
+    static const struct consent_wording wording = {
+        .action = "takeover",
+        .noun = "losses",
+        .advice = "For an exercise, use --rehearsal. Otherwise remove their causes, or add"};
+    return losses_get_consent_as(losses, &wording, accepted, err);
 }
 
 void losses_close(struct losses *losses)

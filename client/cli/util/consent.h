@@ -31,4 +31,18 @@ bool losses_include(const struct losses *losses, const char *text);
 int losses_get_consent(const struct losses *losses, const char *accepted, struct sr_err *err);
 void losses_close(struct losses *losses);
 
+/* ---- Lists of other commands ---- */
+
+struct consent_wording {
+    const char *action; /* "takeover" */
+    const char *noun;   /* "losses" */
+    const char *advice; /* a sentence that ends with the option --accept, which is appended */
+};
+
+/* As losses_add, but the caller prints @text. */
+void losses_add_unprinted(struct losses *losses, const char *text);
+/* As losses_get_consent, with @wording in the prompt and in the error. */
+int losses_get_consent_as(const struct losses *losses, const struct consent_wording *wording,
+                          const char *accepted, struct sr_err *err);
+
 #endif

@@ -9,12 +9,15 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "node/api/policy/policy.h"
 #include "node/backup/scheduler.h"
+#include "node/backup/witnesses.h"
 #include "node/status/backups.h"
 #include "proto/backup_service.pb-c.h"
 #include "proto/command.h"
 #include "proto/generation.h"
-#include "storage/state/backup/related.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 
 /* Fails @call if the cluster is a rehearsal. */
@@ -133,29 +136,59 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     api_propose(api, call, &command);
 }
 
-static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+void api_witnesses(const struct sr_api *api, struct sr_witnesses *ret)
 {
-    const Strongroom__V1__BackupAdoptRequest *request =
-        (const Strongroom__V1__BackupAdoptRequest *)message;
-    if (is_rehearsal(api, call)) {
+    const struct sr_api_env *env = api->env;
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = env->progress != NULL ? env->progress(env->arg, progress, &age_ms) : 0;
+    /* The policy counts, even if this node cannot open its targets. */
+    sr_witnesses_collect(env->store, api->policy.version > 0 ? api->policy.policy.backup : NULL,
+                         progress, count, ret);
+}
+
+static void handle_witnesses(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    struct sr_witnesses witnesses;
+    Strongroom__V1__Witness items[SR_WITNESSES_MAX];
+    Strongroom__V1__Witness *list[SR_WITNESSES_MAX];
+    api_witnesses(api, &witnesses);
+    for (size_t i = 0; i < witnesses.count; i++) {
+        strongroom__v1__witness__init(&items[i]);
+        items[i].name = witnesses.list[i].name;
+        items[i].is_region = witnesses.list[i].is_region;
+        items[i].index = witnesses.list[i].index;
+        items[i].is_failing = witnesses.list[i].is_failing;
+        list[i] = &items[i];
+    }
+    Strongroom__V1__BackupWitnessesResponse response =
+        STRONGROOM__V1__BACKUP_WITNESSES_RESPONSE__INIT;
+    response.index = sr_store_control_index(api->env->store);
+    response.witnesses = list;
+    response.n_witnesses = witnesses.count;
+    api_reply(api, call, 0, &response.base);
+}
+
+static void handle_record_merge(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__BackupMerged *merged =
+        ((Strongroom__V1__BackupRecordMergeRequest *)message)->merged;
+    if (merged == NULL || merged->n_manifest_sha256 > SR_NEWEST_BACKUPS_MAX) {
+        sr_call_fail_api(call, SR_API_BACKUP_INVALID);
         return;
     }
-    if (request->n_cluster_id == 0 || request->n_cluster_id > SR_BACKUP_RELATED_MAX) {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT,
-                     "strongroom: cluster_id: must list the related clusters to adopt");
-        return;
-    }
-    Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
-    adopt.cluster_id = request->cluster_id;
-    adopt.n_cluster_id = request->n_cluster_id;
-    adopt.retire = request->retire;
-    adopt.forced = request->force;
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(ADOPT, adopt, &adopt);
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MERGED, merged, merged);
     Strongroom__Command command = SR_COMMAND(BACKUP, backup, &change);
-    sr_log(SR_LOG_INFO, "audit", "adoption of related clusters requested",
-           "actor=\"%s\" retire=%d forced=%d", call->actor, request->retire != 0,
-           request->force != 0);
     api_propose(api, call, &command);
+}
+
+static void handle_discard(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    uint64_t cluster_id = ((const Strongroom__V1__BackupDiscardRequest *)message)->cluster_id;
+    if (!is_rehearsal(api, call)) {
+        api_policy_propose(api, call, SR_POLICY_CHANGE(DISCARD, discard, cluster_id));
+    }
 }
 
 static const struct api_method methods[] = {
@@ -166,8 +199,12 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Backup/RemoveTarget",
      &strongroom__v1__backup_remove_target_request__descriptor, handle_backup_remove_target,
      .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Backup/Adopt", &strongroom__v1__backup_adopt_request__descriptor,
-     handle_backup_adopt, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Backup/Witnesses", &strongroom__v1__backup_witnesses_request__descriptor,
+     handle_witnesses, .flags = OPEN | LINEARIZABLE},
+    {"/strongroom.v1.Backup/RecordMerge", &strongroom__v1__backup_record_merge_request__descriptor,
+     handle_record_merge, .flags = ADMIN_ONLY, .audit_name = "backup.merged"},
+    {"/strongroom.v1.Backup/Discard", &strongroom__v1__backup_discard_request__descriptor,
+     handle_discard, .flags = ADMIN_ONLY, .audit_name = "policy.discard"},
     {0},
 };
 

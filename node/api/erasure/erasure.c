@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
+#include "node/api/backup/backup.h"
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
 #include "proto/command.h"
@@ -27,6 +28,7 @@
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/erasure/resolve.h"
 #include "storage/state/erasure/subject_command.h"
 
 static const struct sr_config *config_of(const struct sr_api *api)
@@ -217,6 +219,19 @@ static struct hidden_list *list_hidden(const struct sr_hidden_set *set, struct s
     return list;
 }
 
+/* Sets @ret to why the targets keep the keys of erased subjects, or leaves it empty. */
+static void explain_kept_keys(const struct sr_api *api, const Strongroom__ErasureState *state,
+                              char ret[SR_ERR_TEXT_MAX])
+{
+    struct sr_witnesses witnesses;
+    api_witnesses(api, &witnesses);
+    const struct sr_witness *lacking = sr_witnesses_lacking(&witnesses, state->erasure_index);
+    if (lacking != NULL) {
+        (void)snprintf(ret, SR_ERR_TEXT_MAX, "it keeps the key until the %s %s has the erasure",
+                       lacking->is_region ? "region" : "target", lacking->name);
+    }
+}
+
 static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
@@ -235,13 +250,16 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     struct hidden_list *listed = list_hidden(hidden, sr_bytes_from(after), &response);
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     sr_erasure_holders(store, response.state, &holders);
+    char kept[SR_ERR_TEXT_MAX] = "";
+    explain_kept_keys(api, state, kept);
     for (size_t i = 0; i < holders.count; i++) {
         strongroom__v1__key_holder__init(&list[i]);
         list[i].name = holders.list[i].name;
         list[i].is_target = holders.list[i].member == 0;
         list[i].destroyed = holders.list[i].destroyed;
         if (list[i].is_target) {
-            list[i].error = sr_erasure_target(response.state, list[i].name)->error;
+            char *error = sr_erasure_target(response.state, list[i].name)->error;
+            list[i].error = error[0] == 0 && list[i].destroyed < state->erasures ? kept : error;
         }
         pointers[i] = &list[i];
     }
@@ -325,13 +343,43 @@ static int reply_due(struct sr_api *api, struct sr_call *call,
     return SR_OK;
 }
 
-static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+/* @status is that of reading a page. */
+static void fail_page(struct sr_call *call, int status)
 {
-    int status = reply_due(api, call, (const Strongroom__V1__ListDueRequest *)message);
     if (status != SR_OK) {
         sr_call_fail_api(call, status == SR_INVALID ? SR_API_PAGE_TOKEN
                                : status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS
                                                     : SR_API_STOPPED);
+    }
+}
+
+static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    fail_page(call, reply_due(api, call, (const Strongroom__V1__ListDueRequest *)message));
+}
+
+static int reply_resolved(struct sr_api *api, struct sr_call *call,
+                          const Strongroom__V1__ResolveRequest *request)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+    struct sr_consensus_info info;
+    SR_TRY(sr_view_open(api->env->store, &view, NULL));
+    SR_TRY(sr_subjects_resolve(view, policy_of(api), request, &body, NULL));
+    sr_consensus_info(api->env->consensus, &info);
+    api_reply_with(api, call, sr_view_revision(view), info.term, &body);
+    return SR_OK;
+}
+
+static void handle_resolve(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__ResolveRequest *request = (const Strongroom__V1__ResolveRequest *)message;
+    if (sr_resolve_request_is_valid(request)) {
+        fail_page(call, reply_resolved(api, call, request));
+    } else {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT,
+                     "strongroom: ids: must be 1 to 4096 sorted IDs of 16 bytes, with the "
+                     "next_page_token of the previous page");
     }
 }
 
@@ -358,6 +406,8 @@ static const struct api_method methods[] = {
      handle_erasure_status, .flags = ADMIN_ONLY | LINEARIZABLE},
     {"/strongroom.v1.Erasure/ListDue", &strongroom__v1__list_due_request__descriptor,
      handle_list_due, .flags = ADMIN_ONLY | LINEARIZABLE},
+    {"/strongroom.v1.Erasure/Resolve", &strongroom__v1__resolve_request__descriptor, handle_resolve,
+     .flags = ADMIN_ONLY | LINEARIZABLE},
     {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,
      handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},

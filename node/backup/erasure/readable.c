@@ -113,21 +113,23 @@ static void add_incremental(struct sr_readable_backups *readable,
     }
 }
 
-/* The backups of a related cluster never expire before it is adopted. */
-static void add_related(struct sr_readable_backups *readable, const struct sr_config_backup *config,
-                        const Strongroom__BackupRelated *related)
+/* A remainder does not expire. */
+static void add_superseded(struct sr_readable_backups *readable,
+                           const struct sr_config_backup *config,
+                           const Strongroom__BackupCatalog *catalog,
+                           const Strongroom__SupersededBackups *superseded)
 {
-    const struct sr_config_target *target = find_target(config, related->target);
+    const struct sr_config_target *target = find_target(config, superseded->target);
     Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
     Strongroom__BackupEntry newest = STRONGROOM__BACKUP_ENTRY__INIT;
-    backup.target = related->target;
-    backup.cluster_id = related->cluster_id;
-    if (target != NULL && related->adopted) {
-        newest.started_ms = related->newest_ms;
-        newest.locked_until_ms = related->newest_ms + (target->object_lock_days + 1) * SR_DAY_MS;
-        backup.expires_ms = related->retire ? newest.locked_until_ms : expiry(config, &newest, 0);
+    backup.target = superseded->target;
+    backup.cluster_id = superseded->cluster_id;
+    if (target != NULL && sr_backup_remainder(catalog, superseded) == SR_REMAINDER_NONE) {
+        newest.started_ms = superseded->newest_ms;
+        newest.locked_until_ms = superseded->newest_ms + (target->object_lock_days + 1) * SR_DAY_MS;
+        backup.expires_ms = expiry(config, &newest, 0);
     }
-    if (related->backups > 0) {
+    if (superseded->backups > 0) {
         add(readable, backup);
     }
 }
@@ -136,11 +138,11 @@ bool sr_readable_cluster_is_gone(const Strongroom__BackupCatalog *catalog, uint6
 {
     bool had_backups = false;
     bool is_gone = true;
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        const Strongroom__BackupRelated *related = catalog->related[i];
-        if (related->cluster_id == cluster_id) {
-            had_backups = had_backups || related->newest_ms > 0;
-            is_gone = is_gone && related->adopted && related->backups == 0;
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        const Strongroom__SupersededBackups *superseded = catalog->superseded[i];
+        if (superseded->cluster_id == cluster_id) {
+            had_backups = had_backups || superseded->newest_ms > 0;
+            is_gone = is_gone && superseded->backups == 0;
         }
     }
     return had_backups && is_gone;
@@ -153,8 +155,8 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
 {
     struct sr_readable_backups *readable = sr_alloc(sizeof(*readable));
     readable->count = 0;
-    for (size_t i = 0; erasure != NULL && i < catalog->n_related; i++) {
-        add_related(readable, config, catalog->related[i]);
+    for (size_t i = 0; erasure != NULL && i < catalog->n_superseded; i++) {
+        add_superseded(readable, config, catalog, catalog->superseded[i]);
     }
     if (erasure == NULL || erasure->index == 0) {
         return readable;

@@ -10,10 +10,9 @@
 #include "proto/backup.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
-#include "storage/state/backup/related.h"
+#include "storage/state/backup/remainder.h"
 
-#define SR_READABLE_BACKUPS_MAX                                                                    \
-    (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX + SR_BACKUP_RELATED_MAX)
+#define SR_READABLE_BACKUPS_MAX (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX + SR_SUPERSEDED_MAX)
 
 struct sr_readable_backups {
     size_t count;
@@ -21,15 +20,14 @@ struct sr_readable_backups {
     Strongroom__V1__ReadableBackup items[SR_READABLE_BACKUPS_MAX];
 };
 
-/* The backups in @catalog from before @erasure, and all those of related clusters, with their
+/* The backups in @catalog from before @erasure, and all those of superseded clusters, with their
  * expiry by @config. Both of these may be NULL. The result borrows from @catalog; release it with
  * sr_free. */
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
                                                 const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
                                                 uint64_t now_ms);
-/* Whether @cluster_id had backups at this cluster's targets, and all were deleted after its
- * adoption. */
+/* Whether @cluster_id had backups at this cluster's targets, and all have expired. */
 bool sr_readable_cluster_is_gone(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id);
 
 #endif

@@ -6,11 +6,15 @@
  *
  * Deletes old subject key objects, but only if this cluster is certain to have all keys in them.
  *
- * That excludes objects of a related cluster, which may be the production cluster while this one is
- * a test. It also excludes objects after a rollback of all disks, when the target has subjects
- * unknown to this cluster. A rollback is detectable only until the cluster passes the old index and
- * revision, so the uploader writes a hold: an object whose name is all zeros, which an operator
- * must delete.
+ * That excludes objects of a superseded cluster (node/backup/remainder/survey.h). It also excludes
+ * objects after a rollback of all disks, when the target has subjects unknown to this cluster. A
+ * rollback is detectable only until the cluster passes the old index and revision, so the uploader
+ * writes a hold: an object whose name is all zeros, which an operator must delete.
+ *
+ * An erasure is irreversible once the last head with its key is gone. So the oldest head stays
+ * until every erasure is witnessed. Otherwise a takeover that lacks the erasure could revive a
+ * person whom this cluster has reported as erased. The heads in between go, so that an outage of a
+ * witness cannot fill the target.
  */
 #include "node/backup/erasure/subject_keys.h"
 
@@ -21,6 +25,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/backup/witnesses.h"
 #include "proto/command.h"
 #include "storage/state/backup/backups.h"
 
@@ -36,8 +41,10 @@ struct round {
     bool thorough;
     bool is_superseded;
     bool is_last;
-    bool must_purge; /* an erasure waits for this round */
-    bool is_held;    /* rollback or clone detected: nothing is deleted */
+    bool must_purge;       /* an erasure waits for this round */
+    bool awaits_witnesses; /* an erasure is not witnessed, so the oldest head stays */
+    uint32_t kept_epoch;   /* of that head; 0: none stays */
+    bool is_held;          /* rollback or clone detected: nothing is deleted */
     const Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
@@ -223,6 +230,9 @@ static int confirm_location(struct round *round, struct sr_err *err)
 static bool is_older_head(const struct round *round, const struct sr_subject_keys_name *name)
 {
     const struct sr_subject_keys_name *stored = &round->uploader->stored;
+    if (name->point.epoch == round->kept_epoch) {
+        return false;
+    }
     return name->point.epoch < stored->point.epoch ||
            (round->must_purge && name->point.version < stored->point.version) ||
            (!round->uploader->is_locked && round_owns(round, name) &&
@@ -257,7 +267,7 @@ static bool is_older(const struct round *round, const struct sr_target *target,
         return false;
     }
     if (target != round->key_target) { /* the keys have moved away from there */
-        return name->point.epoch <= stored->point.epoch &&
+        return !round->awaits_witnesses && name->point.epoch <= stored->point.epoch &&
                name->point.version <= stored->point.version &&
                (round->must_purge || !round->uploader->is_locked);
     }
@@ -298,12 +308,15 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
         bool has_diverged = is_own && name->page == SR_SUBJECT_HEAD && is_older_head(round, name) &&
                             name->point.version > stored->point.version;
         proceed = proceed && !has_diverged;
-        if (!is_own || has_diverged) {
-            (void)sr_err_set(
-                problem, SR_EXISTS,
-                "related cluster %016" PRIx64
-                " also stores keys at this target (see strongroom backup adopt): %s/%s",
-                name->cluster_id, sr_target_title(target), name->text);
+        if (!is_own) {
+            (void)sr_err_set(problem, SR_EXISTS,
+                             "the superseded cluster %016" PRIx64
+                             " still has keys at this target (see strongroom backup status): %s/%s",
+                             name->cluster_id, sr_target_title(target), name->text);
+        } else if (has_diverged) {
+            (void)sr_err_set(problem, SR_EXISTS,
+                             "the cluster was rolled back or cloned: %s/%s has keys unknown to it",
+                             sr_target_title(target), name->text);
         } else if (proceed && is_older(round, target, name)) {
             sr_buf_append_u32(name->page == SR_SUBJECT_HEAD ? &heads : &pages, (uint32_t)i);
         }
@@ -364,11 +377,41 @@ static void purge(struct round *round, struct sr_target *target, struct sr_err *
     }
 }
 
+bool sr_erasures_are_witnessed(const struct sr_backup_context *context)
+{
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(context->store);
+    if (state->completed == state->erasures) {
+        return true;
+    }
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count =
+        context->env.progress != NULL ? context->env.progress(context->env.arg, progress) : 0;
+    struct sr_witnesses witnesses;
+    sr_witnesses_collect(context->store, context->config, progress, count, &witnesses);
+    return sr_witnesses_lacking(&witnesses, state->erasure_index) == NULL;
+}
+
+/* Decides whether the oldest head stays. This reads the erasure state again, because
+ * uploader->stored can be another member's, with a later erasure than the round knows. */
+static void keep_unwitnessed(struct round *round)
+{
+    round->awaits_witnesses = !sr_erasures_are_witnessed(round->uploader->context);
+    round->must_purge = round->must_purge && !round->awaits_witnesses;
+    for (size_t i = 0; round->awaits_witnesses && i < round->list.count; i++) {
+        const struct sr_subject_keys_name *name = &round->list.names[i];
+        if (name->page == SR_SUBJECT_HEAD && name->cluster_id == round->desired.cluster_id &&
+            (round->kept_epoch == 0 || name->point.epoch < round->kept_epoch)) {
+            round->kept_epoch = name->point.epoch;
+        }
+    }
+}
+
 /* Remove those. What stays, or may, is a @problem. */
 static void round_sweep(struct round *round, struct sr_err *problem)
 {
     struct sr_key_uploader *uploader = round->uploader;
     struct sr_err err = {0};
+    keep_unwitnessed(round);
     remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
     if (round->must_purge) {
         purge(round, round->key_target, problem);
@@ -535,12 +578,10 @@ static void report(const struct round *round, struct sr_err problem)
     SR_SHARED const Strongroom__ErasureState *now = sr_store_erasure(context->store);
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, uploader->config->name);
     Strongroom__ErasureTarget target = *known;
-    if (problem.status == SR_OK && round->erasure_state->erasures >= known->destroyed) {
+    if (problem.status == SR_OK && !round->awaits_witnesses &&
+        round->erasure_state->erasures >= known->destroyed) {
         target.destroyed = round->erasure_state->erasures;
         target.confirmed = round->holders.on_members;
-    }
-    if (known->key_epoch < now->hidden_epoch && uploader->stored.point.epoch > known->key_epoch) {
-        target.key_epoch = uploader->stored.point.epoch;
     }
     if (uploader->is_locked && (problem.status == SR_OK || problem.status == SR_REJECTED)) {
         (void)sr_err_set(&problem, SR_REJECTED,
@@ -560,7 +601,7 @@ static void report(const struct round *round, struct sr_err problem)
                "target=%s reason=\"%s\"", target.name, problem.text);
     }
     if (error_changed || target.destroyed > known->destroyed ||
-        target.confirmed > known->confirmed || target.key_epoch > known->key_epoch) {
+        target.confirmed > known->confirmed) {
         (void)context->env.erasure(context->env.arg, &change); /* retried in the next round */
     }
 }
@@ -649,16 +690,18 @@ static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_a
         sr_erasure_target(erasure_state, uploader->config->name);
     struct sr_key_holders holders = {0};
     *ret_has_failed = target->error[0] != 0;
-    bool misses_request = target->key_epoch < erasure_state->hidden_epoch;
     uint64_t confirmed = last_confirmed(uploader, erasure_state);
-    if (confirmed < erasure_state->erasures || *ret_has_failed || misses_request ||
+    if (confirmed < erasure_state->erasures || *ret_has_failed ||
         uploader->seen_epoch < erasure_state->key_epoch) {
         sr_erasure_holders(store, erasure_state, &holders);
     }
     *ret_alone = holders.list[1].member == 0;
+    /* Until the erasure is witnessed, a round could only repeat the last one. */
+    bool can_destroy =
+        (target->destroyed < erasure_state->erasures || confirmed < holders.on_members) &&
+        sr_erasures_are_witnessed(uploader->context);
     return sr_key_holders_have_target(&holders, uploader->config->name) &&
-           (target->destroyed < erasure_state->erasures || confirmed < holders.on_members ||
-            *ret_has_failed || misses_request ||
+           (can_destroy || *ret_has_failed ||
             (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
 }
 

@@ -50,6 +50,10 @@ bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t i
  * and after a grace period on other members. */
 void sr_key_uploader_step(struct sr_key_uploader *uploader);
 
+/* Whether every witness has all erasures that this member has applied, so that their keys may be
+ * deleted at the targets. Does not block. */
+bool sr_erasures_are_witnessed(const struct sr_backup_context *context);
+
 /* Checks that @to has an intact head of this cluster with its pages, if it has subject keys. Reads
  * only the pages that @cache lacks. SR_AGAIN: it does not. Other errors are the target's. */
 int sr_subject_keys_check(const struct sr_key_target *to, struct sr_page_cache *cache,

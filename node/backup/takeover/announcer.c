@@ -15,7 +15,7 @@
 #include "node/backup/takeover/heartbeat_lookup.h"
 #include "proto/lineage.h"
 #include "storage/backup/takeover/announcement.h"
-#include "storage/state/backup/related.h"
+#include "storage/state/backup/successor.h"
 #include "storage/state/cluster/cluster.h"
 
 #define STEPS_PER_TIMEOUT 6

@@ -7,7 +7,7 @@
 
 #include "proto/lineage.h"
 #include "storage/backup/takeover/announcement.h"
-#include "storage/state/backup/related.h"
+#include "storage/state/backup/successor.h"
 #include "storage/state/cluster/cluster.h"
 
 /* Bounds what forged announcements add to each upload. A writer who could hide a valid one behind

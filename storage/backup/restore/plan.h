@@ -67,6 +67,8 @@ struct sr_plan_cluster {
     size_t full_backups; /* manifests, by their names */
     size_t incrementals;
     int64_t newest_revision; /* likewise */
+    uint64_t last_full;      /* the highest sequence of each kind; likewise */
+    uint64_t last_incremental;
 };
 
 struct sr_plan {

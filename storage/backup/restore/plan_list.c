@@ -128,6 +128,9 @@ static void count_clusters(struct sr_planner *planner)
         }
         last->full_backups += list[i].kind == SR_ARCHIVE_FULL ? 1 : 0;
         last->incrementals += list[i].kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
+        uint64_t *sequence =
+            list[i].kind == SR_ARCHIVE_FULL ? &last->last_full : &last->last_incremental;
+        *sequence = list[i].sequence > *sequence ? list[i].sequence : *sequence;
         if (list[i].revision > last->newest_revision) {
             last->newest_revision = list[i].revision;
         }

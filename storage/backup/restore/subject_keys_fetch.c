@@ -113,7 +113,6 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
     int status = SR_NOT_FOUND;
     int attempts = LISTINGS_MAX;
     target = source->target != NULL ? source->target : target;
-    fingerprint = source->signed_by != NULL ? source->signed_by : fingerprint;
     keyring.recovery_private = source->key != NULL ? source->key : keyring.recovery_private;
     bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
     for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
@@ -129,7 +128,7 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
             const struct sr_subject_keys_name *name = &list.names[i - 1];
             struct sr_err cause = {0};
             if (name->page != SR_SUBJECT_HEAD || name->point.epoch < min_epoch ||
-                (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
+                name->cluster_id != needed->cluster_id) {
                 continue;
             }
             int got = get_keys(&downloads, target, name, fingerprint, has_key ? &keyring : NULL,
@@ -166,6 +165,10 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
     struct sr_err cause = {0};
     inherited.cluster_id = source->current_id;
     status = fetch_newest(source, target, &inherited, fingerprint, keyring, ret, &cause);
+    if (status == SR_CORRUPT && source->current_signer != NULL) {
+        status =
+            fetch_newest(source, target, &inherited, source->current_signer, keyring, ret, &cause);
+    }
     if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
         return SR_NOT_FOUND;
     }

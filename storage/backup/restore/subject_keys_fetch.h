@@ -12,10 +12,13 @@
 struct sr_subject_source {
     struct sr_target *target;
     const struct sr_recovery_private *key;
-    const char *signed_by; /* a cluster restored from these backups */
-    /* The current cluster, whose keys replace those that it has adopted; 0: it is unknown. */
+    /* The current cluster, whose keys replace those of the clusters that it has inherited; 0: it is
+     * unknown. */
     uint64_t current_id;
-    const Strongroom__Lineage *lineage;   /* of that cluster; or NULL */
+    const Strongroom__Lineage *lineage; /* of that cluster; or NULL */
+    /* The fingerprint of the first signing key of the last restore or recovery in that lineage;
+     * NULL: there was none. */
+    const char *current_signer;
     bool may_be_stale;                    /* older keys are better than none */
     bool drops_keyless;                   /* skip records whose keys are lost */
     struct sr_subject_keys_name *fetched; /* receives the name of the head that is used; optional */

@@ -30,6 +30,9 @@ int sr_takeover_open_target(struct sr_target_config settings, struct sr_target *
  * newest full backup could be a retired key that a removed member still has. */
 static bool is_trusted(const struct sr_control_source *source, const struct sr_plan *plan)
 {
+    if (source->trusts_any_signer) {
+        return true;
+    }
     for (size_t i = 0; i < plan->full_count; i++) {
         for (size_t k = 0; k < 2; k++) {
             const uint8_t *key = source->signers[k];
@@ -104,16 +107,69 @@ static void read_plan(const struct sr_control_source *source, const struct sr_pl
     read_incrementals(source, plan, UINT64_MAX, out, failure);
 }
 
-/* Whether the names at the target show a backup of the cluster, which may be unusable. */
-static bool has_backups(const struct sr_plan *plan, uint64_t cluster_id)
+/* Returns what the names at the target show of the cluster, whose backups may be unusable, or NULL
+ * if it has none. */
+static const struct sr_plan_cluster *find_cluster(const struct sr_plan *plan, uint64_t cluster_id)
 {
     for (size_t i = 0; i < plan->cluster_count; i++) {
         if (plan->clusters[i].id == cluster_id) {
-            return true;
+            return &plan->clusters[i];
         }
     }
-    return false;
+    return NULL;
 }
+
+/* ---- What was fetched ---- */
+
+static void describe_names(const struct sr_plan *plan, uint64_t cluster_id,
+                           struct sr_fetched_backups *ret)
+{
+    const struct sr_plan_cluster *names = find_cluster(plan, cluster_id);
+    *ret = (struct sr_fetched_backups){.cluster_id = cluster_id};
+    if (names != NULL) {
+        ret->last_full = names->last_full;
+        ret->last_incremental = names->last_incremental;
+    }
+}
+
+/* Adds the digest of the one of @list with the highest sequence. A backup without a revision of its
+ * own may lack the commit time, which another one of that revision then has. */
+static void describe_newest(struct sr_manifest *const *list, size_t count,
+                            struct sr_fetched_backups *fetched)
+{
+    const struct sr_manifest *newest = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const Strongroom__Manifest *body = list[i]->body;
+        newest = newest == NULL || body->sequence > newest->body->sequence ? list[i] : newest;
+        if (body->until_revision == fetched->revision && fetched->commit_ms == 0) {
+            fetched->commit_ms = body->newest_change_ms;
+        }
+    }
+    if (newest != NULL) {
+        memcpy(fetched->digests[fetched->digest_count++], newest->sha256, SR_SHA256_BYTES);
+    }
+}
+
+void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups *ret)
+{
+    describe_names(plan, plan->cluster_id, ret);
+    ret->index = plan->newest->body->index;
+    ret->revision = plan->newest->body->until_revision;
+    memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
+    describe_newest(plan->full, plan->full_count, ret);
+    describe_newest(plan->incrementals, plan->incremental_count, ret);
+}
+
+void sr_inherited_add_fetched(struct sr_inherited *inherited,
+                              const struct sr_fetched_backups *fetched, bool has_records)
+{
+    for (size_t i = 0; i < fetched->digest_count; i++) {
+        sr_inherited_add(inherited, fetched->cluster_id,
+                         (struct sr_bytes){fetched->digests[i], SR_SHA256_BYTES}, has_records);
+    }
+}
+
+/* ---- Fetching ---- */
 
 /* A plan ignores an unreadable manifest that adds no revision, but that can still have rows. Unless
  * it is of the last revision, a later backup repeats them or the plan has failed. */
@@ -124,14 +180,16 @@ static bool omits_last_backup(const struct sr_plan *plan)
             plan->unreadable_full_revision >= plan->revision);
 }
 
-int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out, struct sr_err *err)
+int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
+                     struct sr_fetched_backups *ret, struct sr_err *err)
 {
     struct sr_restore_options options = {.cluster_id = source->cluster_id,
                                          .signed_by = source->signed_by};
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
     struct sr_err failure = {0};
     int status = sr_plan_create_parallel(source->targets, &options, &plan, &failure);
-    if (status == SR_NOT_FOUND && !has_backups(plan, source->cluster_id)) {
+    describe_names(plan, source->cluster_id, ret);
+    if (status == SR_NOT_FOUND && find_cluster(plan, source->cluster_id) == NULL) {
         return SR_OK;
     }
     if (status == SR_OK) {
@@ -154,8 +212,48 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
     }
     bool is_later = status != SR_OK || plan->rejected + plan->unreadable > 0 ||
                     plan->newest->body->index > source->reached_index;
-    if (failure.status == SR_OK || !is_later) {
-        return SR_OK;
+    if (failure.status != SR_OK && is_later) {
+        return sr_err_set(err, failure.status, "%s", failure.text);
     }
-    return sr_err_set(err, failure.status, "%s", failure.text);
+    sr_fetched_backups_of(plan, ret);
+    return SR_OK;
+}
+
+/* ---- The newest names ---- */
+
+/* What a listing shows of the manifests of one kind. */
+struct listing {
+    uint64_t known_sequence;
+    size_t count;
+    bool has_later;
+};
+
+static int note_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    (void)err;
+    struct listing *listing = arg;
+    struct sr_object_parts parts;
+    if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
+        listing->count++;
+        listing->has_later |= parts.sequence > listing->known_sequence;
+    }
+    return SR_OK;
+}
+
+/* Two blocks of incremental backups are enough. Retention deletes the next ones only after a later
+ * full backup. */
+int sr_list_newest_names(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
+                         uint64_t last_incremental, struct sr_newest_names *ret, struct sr_err *err)
+{
+    struct listing full = {.known_sequence = last_full};
+    struct listing incremental = {.known_sequence = last_incremental};
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(cluster_id, SR_ARCHIVE_FULL, prefix);
+    SR_TRY(sr_target_list(target, prefix, note_name, &full, err));
+    for (uint64_t i = 0; i < 2; i++) {
+        sr_object_block_prefix(cluster_id, last_incremental / SR_BLOCK_SEQUENCES + i, prefix);
+        SR_TRY(sr_target_list(target, prefix, note_name, &incremental, err));
+    }
+    *ret = (struct sr_newest_names){full.count, full.has_later || incremental.has_later};
+    return SR_OK;
 }

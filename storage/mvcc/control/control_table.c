@@ -15,11 +15,16 @@
 
 /* ---- Apply thread ---- */
 
+void sr_control_note_change(struct sr_store *store)
+{
+    store->apply.control.index = store->apply.applied_index + 1;
+}
+
 void sr_control_put(struct sr_store *store, const struct sr_control_row *row)
 {
     struct sr_control_head *head = &store->apply.control;
     sr_control_row_pack(row, &store->active->control_rows);
-    head->changes++;
+    sr_control_note_change(store);
     head->revision = row->revision > head->revision ? row->revision : head->revision;
 }
 
@@ -32,12 +37,12 @@ int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct
     return reader->failed ? sr_err_set(err, SR_CORRUPT, "truncated control row") : SR_OK;
 }
 
-uint64_t sr_store_control_changes(const struct sr_store *store)
+uint64_t sr_store_control_index(const struct sr_store *store)
 {
     pthread_mutex_lock(&store->self->mutex);
-    uint64_t changes = store->published.control.changes;
+    uint64_t index = store->published.control.index;
     pthread_mutex_unlock(&store->self->mutex);
-    return changes;
+    return index;
 }
 
 /* ---- Writing ---- */
@@ -83,12 +88,12 @@ int sr_control_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
         SR_TRY(write_row(&store->lmdb, txn, &row, packed, &value, err));
     }
     const struct sr_control_head *head = &memtable->state.control;
-    if (head->changes == store->durable.control.changes &&
+    if (head->index == store->durable.control.index &&
         head->revision == store->durable.control.revision) {
         return SR_OK;
     }
     uint8_t packed[HEAD_BYTES];
-    sr_put_u64(packed, head->changes);
+    sr_put_u64(packed, head->index);
     sr_put_u64(packed + 8, (uint64_t)head->revision);
     return sr_meta_put_encrypted(&store->lmdb, txn, HEAD_NAME,
                                  (struct sr_bytes){packed, sizeof(packed)}, err);

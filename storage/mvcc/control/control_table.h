@@ -19,6 +19,9 @@
 
 /* Apply thread: replaces the row with the ID of @row by a copy of it, whatever their stamps. */
 void sr_control_put(struct sr_store *store, const struct sr_control_row *row);
+/* Apply thread: counts the current entry as a change of a row. For other state that has no
+ * revision, and must be backed up as promptly. */
+void sr_control_note_change(struct sr_store *store);
 /* Apply thread: puts each row that @reader has left. SR_CORRUPT: one is malformed. */
 int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct sr_err *err);
 
@@ -27,8 +30,9 @@ int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct
  * error means that the store has failed. */
 int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err);
 
-/* Any thread: returns a number that rises with each change of a row, as of the published state. */
-uint64_t sr_store_control_changes(const struct sr_store *store);
+/* Any thread: returns the index of the last published log entry that has changed a row. A change is
+ * witnessed once every witness has reached that index (node/backup/witnesses.h). */
+uint64_t sr_store_control_index(const struct sr_store *store);
 
 /* ---- For the store ---- */
 

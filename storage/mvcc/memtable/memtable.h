@@ -24,7 +24,7 @@
 
 /* Summarizes the control rows (storage/mvcc/control/control_table.h). */
 struct sr_control_head {
-    uint64_t changes; /* rises with each change of a row, which makes a backup due */
+    uint64_t index;   /* of the last log entry that has changed one; 0: there is no row */
     int64_t revision; /* no row has a later one */
 };
 

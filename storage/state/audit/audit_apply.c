@@ -87,8 +87,8 @@ static bool is_routine_backup(const Strongroom__BackupChange *command)
     switch (command->change_case) {
     case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
         return command->complete->since_revision > 0;
-    case STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED:
-        return command->report_related->handled == 0;
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SURVEY:
+        return command->survey->n_deleted_keys_of == 0;
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:

@@ -22,7 +22,7 @@
 #include "proto/message.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
-#include "storage/state/backup/related.h"
+#include "storage/state/backup/backups.h"
 
 /* The next catalog. It points into the current one and the command, copies only what changes, and
  * lives until it is packed. Its lists are sorted by target, then by kind or sequence. */
@@ -31,7 +31,7 @@ struct catalog_builder {
     Strongroom__BackupClaim *claims[SR_BACKUP_CHAINS_MAX];
     Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
     Strongroom__BackupEntry *entries[SR_BACKUP_ENTRIES_MAX];
-    Strongroom__BackupRelated *related[SR_BACKUP_RELATED_MAX];
+    Strongroom__SupersededBackups *superseded[SR_SUPERSEDED_MAX];
     Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
     Strongroom__BackupChain chain;
     Strongroom__BackupEntry entry;
@@ -294,10 +294,10 @@ static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
             builder->entries[entries++] = builder->entries[i];
         }
     }
-    size_t related = 0;
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        if (strcmp(catalog->related[i]->target, removal->target) != 0) {
-            builder->related[related++] = catalog->related[i];
+    size_t superseded = 0;
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (strcmp(catalog->superseded[i]->target, removal->target) != 0) {
+            builder->superseded[superseded++] = catalog->superseded[i];
         }
     }
     if (chains == catalog->n_chain) { /* every claim and entry has a chain */
@@ -306,8 +306,8 @@ static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
     catalog->n_claim = claims;
     catalog->n_chain = chains;
     catalog->n_entry = entries;
-    catalog->related = builder->related;
-    catalog->n_related = related;
+    catalog->superseded = builder->superseded;
+    catalog->n_superseded = superseded;
     builder->changed = true;
     return SR_API_NONE;
 }
@@ -557,7 +557,9 @@ static void advance_chain(struct catalog_builder *builder,
     chain->unlisted_revision = completion->unlisted_revision;
     chain->audit_until = completion->audit_until;
     chain->audit_expired = completion->audit_expired;
-    chain->rules_epoch = completion->rules_epoch;
+    if (completion->witnessed_index > chain->witnessed_index) {
+        chain->witnessed_index = completion->witnessed_index;
+    }
     chain->finished_ms = completion->finished_ms;
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;
@@ -578,7 +580,7 @@ static bool is_valid_completion(const Strongroom__BackupComplete *completion)
 {
     return completion->archive_id.len == SR_ARCHIVE_ID_BYTES &&
            completion->manifest_sha256.len == SR_SHA256_BYTES && completion->until_revision >= 1 &&
-           completion->size > 0 &&
+           completion->size > 0 && completion->witnessed_index <= completion->index &&
            (completion->state_hash.len == 0 || completion->state_hash.len == SR_SHA256_BYTES) &&
            (completion->keys.len == 0 || completion->keys.len == SR_KEY_ID_BYTES);
 }

@@ -38,6 +38,15 @@ const Strongroom__BackupCatalog *sr_store_catalog(struct sr_store *store);
 int sr_backup_create_catalog(struct sr_store *store, const struct sr_backup_secret *secret,
                              struct sr_err *err);
 
+/* Apply thread, or a store without threads: as sr_backup_execute_inherit (remainder.h). Does
+ * nothing without a catalog. Fails only if the store fails. */
+struct sr_inherited;
+int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
+                      bool has_missed_sources, struct sr_err *err);
+
+/* Apply thread: sr_backup_may_lack_holds (remainder.h) for the state and the policy of @store. */
+bool sr_apply_may_lack_holds(struct sr_store *store);
+
 /* Any thread: copies the backup secret; free it with sr_backup_secret_free. SR_NOT_FOUND, with a
  * text, if there is no catalog yet. */
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
@@ -103,9 +112,8 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
  * or its backups would have a gap. @with_incrementals: incremental backups are made. */
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_incrementals);
-/* Counts the applied changes of control rows and dictionaries, which need not have a revision. Any
- * thread. */
-uint64_t sr_backup_rules_epoch(const struct sr_store *store);
+/* Returns the log index up to which @target has witnessed the control rows; 0: it has no backup. */
+uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, const char *target);
 /* Returns how many backups the current secret has encrypted, at the targets in @catalog. */
 uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog);
 

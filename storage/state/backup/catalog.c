@@ -13,8 +13,11 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/apply_internal.h"
 #include "storage/state/backup/backup_command.h"
-#include "storage/state/backup/related.h"
+#include "storage/state/backup/remainder.h"
+#include "storage/state/backup/successor.h"
+#include "storage/state/policy/policy_state.h"
 
 #define HASH_LABEL "strongroom archive secret"
 
@@ -175,11 +178,10 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
     switch (command->change_case) {
     case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME:
         return sr_backup_set_secret_time(catalog, command->set_secret_time, ret_packed);
-    case STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT:
-    case STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED:
-    case STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SURVEY:
+        return sr_backup_execute_survey(catalog, command->survey, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
-        return sr_backup_execute_related(catalog, command, ret_packed);
+        return sr_backup_confirm_key(catalog, command->confirm_key, ret_packed);
     default:
         return sr_backup_execute(catalog, command, ret_packed);
     }
@@ -213,6 +215,49 @@ int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
     return replace_catalog(store, hash, &packed, err);
 }
 
+int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
+                      bool has_missed_sources, struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
+        return SR_OK;
+    }
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    sr_backup_execute_inherit(before, added, has_missed_sources, &packed);
+    /* Manifests carry the list. Without a new one, a restored cluster would have to merge or
+     * discard the same remainder again. */
+    sr_control_note_change(store);
+    return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
+}
+
+bool sr_apply_may_lack_holds(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    const struct sr_policy *policy = sr_policy_current(store);
+    return policy != NULL && sr_backup_may_lack_holds(membership, catalog, policy->backup);
+}
+
+static int apply_merged(struct sr_store *store, const Strongroom__BackupMerged *merged,
+                        enum sr_api_error *ret_error, struct sr_err *err)
+{
+    bool is_valid = merged->cluster_id != 0 && merged->n_manifest_sha256 > 0 &&
+                    merged->n_manifest_sha256 <= SR_NEWEST_BACKUPS_MAX;
+    SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
+    for (size_t i = 0; is_valid && i < merged->n_manifest_sha256; i++) {
+        is_valid = merged->manifest_sha256[i].len == SR_SHA256_BYTES;
+        sr_inherited_add(added, merged->cluster_id, sr_bytes_from(merged->manifest_sha256[i]),
+                         false);
+    }
+    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL ? SR_API_BACKUP_NO_CATALOG
+                 : is_valid                                       ? SR_API_NONE
+                                                                  : SR_API_BACKUP_INVALID;
+    return *ret_error == SR_API_NONE ? sr_backup_inherit(store, added, false, err) : SR_OK;
+}
+
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
@@ -227,6 +272,9 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
             sr_secret_wipe(secret.data, secret.len);
         }
         return status;
+    }
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_MERGED) {
+        return apply_merged(store, command->merged, ret_error, err);
     }
     return apply_other(store, hash, command, ret_error, err);
 }
@@ -253,10 +301,4 @@ int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret
     int status = sr_backup_secret_unpack(system_record->secret->bytes, ret, err);
     sr_system_record_unref(system_record);
     return status;
-}
-
-uint64_t sr_backup_rules_epoch(const struct sr_store *store)
-{
-    return sr_store_control_changes(store) +
-           atomic_load(&store->record_epochs[SR_SYSTEM_DICTIONARIES]);
 }

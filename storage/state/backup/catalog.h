@@ -21,7 +21,7 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err);
 /* Apply thread: leaves all backups to the predecessor in @promotion, which may still be running,
- * and starts new chains (decision 0122). Fails only if the store fails. */
+ * and starts new chains (decision 0205). Fails only if the store fails. */
 int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
                               const Strongroom__Promotion *promotion, struct sr_err *err);
 

@@ -9,7 +9,6 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/backup/related.h"
 
 /* ---- Validation ---- */
 
@@ -83,7 +82,7 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
            catalog->wrapping_key_id.len == SR_KEY_ID_BYTES &&
            catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
            chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog) &&
-           catalog->n_related <= SR_BACKUP_RELATED_MAX;
+           catalog->n_superseded <= SR_SUPERSEDED_MAX && catalog->n_inherited <= SR_INHERITED_MAX;
 }
 
 /* ---- Queries ---- */
@@ -129,6 +128,18 @@ uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const cha
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
     return chain != NULL && chain->prefix_id != 0 ? chain->prefix_id : cluster_id;
+}
+
+uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    uint64_t index = 0;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        if (strcmp(chain->target, target) == 0 && chain->witnessed_index > index) {
+            index = chain->witnessed_index;
+        }
+    }
+    return index;
 }
 
 int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)

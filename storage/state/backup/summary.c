@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/remainder.h"
 
 struct sr_backup_summary sr_backup_summarize(const Strongroom__BackupCatalog *catalog,
                                              const char *target)
@@ -79,14 +80,19 @@ static json_t *restore_test_json(const Strongroom__BackupEntry *last, bool in_pr
     return json;
 }
 
-static json_t *related_json(const Strongroom__BackupRelated *related)
+static json_t *superseded_json(const Strongroom__BackupCatalog *catalog,
+                               const Strongroom__SupersededBackups *backups)
 {
+    static const char *const remainders[] = {[SR_REMAINDER_NONE] = "none",
+                                             [SR_REMAINDER_RECORDS] = "records",
+                                             [SR_REMAINDER_UNREAD] = "unread"};
     json_t *json = json_object();
-    sr_json_set_id(json, "cluster", related->cluster_id);
-    sr_json_set_bool(json, "predecessor", related->is_predecessor);
-    sr_json_set_number(json, "backups", related->backups);
-    sr_json_set_bool(json, "adopted", related->adopted);
-    sr_json_set_text(json, "error", related->error);
+    sr_json_set_id(json, "cluster", backups->cluster_id);
+    sr_json_set_number(json, "backups", backups->backups);
+    sr_json_set_integer(json, "revision", backups->revision);
+    sr_json_set_text(json, "remainder", remainders[sr_backup_remainder(catalog, backups)]);
+    sr_json_set_bool(json, "has_keys", backups->has_keys);
+    sr_json_set_text(json, "error", backups->error);
     return json;
 }
 
@@ -117,10 +123,11 @@ static json_t *target_json(const Strongroom__BackupCatalog *catalog,
     sr_json_set_number(json, "restorable_until_ms", target->restorable_until_ms);
     sr_json_set_id(json, "prefix_id", target->prefix_id);
     sr_json_set_bool(json, "prefix_conflict", target->prefix_conflict);
-    json_t *related = sr_json_set_array(json, "related");
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        if (strcmp(catalog->related[i]->target, name) == 0) {
-            json_array_append_new(related, related_json(catalog->related[i]));
+    sr_json_set_bool(json, "blocks_erasures", sr_backup_has_unread(catalog, name));
+    json_t *superseded = sr_json_set_array(json, "superseded");
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (strcmp(catalog->superseded[i]->target, name) == 0) {
+            json_array_append_new(superseded, superseded_json(catalog, catalog->superseded[i]));
         }
     }
     return json;

@@ -61,8 +61,7 @@ static bool has_valid_reserved(const Strongroom__Membership *membership)
             return false;
         }
     }
-    return membership->n_reserved <= SR_MEMBERS_MAX &&
-           membership->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
+    return membership->n_reserved <= SR_MEMBERS_MAX;
 }
 
 bool sr_membership_is_valid(const Strongroom__Membership *membership)

@@ -118,8 +118,6 @@ static void build(struct builder *builder, const struct sr_state *state,
     Strongroom__Membership *next = &builder->membership;
     strongroom__membership__init(next);
     next->epoch = before->epoch + 1;
-    next->previous_clusters = before->previous_clusters;
-    next->n_previous_clusters = before->n_previous_clusters;
     next->abandoned_clusters = before->abandoned_clusters;
     next->n_abandoned_clusters = before->n_abandoned_clusters;
     next->restored = before->restored;

@@ -14,6 +14,7 @@
 #include "proto/lineage.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/auth/users_state.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/control/install_internal.h"
 #include "storage/state/policy/policy_effects.h"
@@ -127,7 +128,8 @@ static int check(struct sr_store *store, const Strongroom__ControlInstall *reque
                  enum sr_api_error *ret_error, struct sr_err *err)
 {
     bool is_valid = follows_promotion(store) && request->random.len == SR_KEY_BYTES &&
-                    request->n_losses <= SR_PROMOTION_LOSSES_MAX;
+                    request->n_losses <= SR_PROMOTION_LOSSES_MAX &&
+                    request->n_inherited <= SR_INHERITED_MAX;
     for (size_t i = 0; is_valid && i < request->n_losses; i++) {
         is_valid = strlen(request->losses[i]) < SR_ERR_TEXT_MAX;
     }
@@ -212,6 +214,19 @@ static int record_result(const struct sr_control_install *install, struct sr_err
                                  sr_message_append(&packed, &next.base), err);
 }
 
+/* After a loss or an omitted change, the backups may have a hold that this cluster lacks. They then
+ * stay an unread remainder. */
+static int record_inherited(const struct sr_control_install *install, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
+    bool is_complete = install->omitted == 0;
+    if (is_complete) {
+        sr_inherited_add_all(added, install->command->inherited, install->command->n_inherited);
+    }
+    return sr_backup_inherit(install->store, added, !is_complete || install->command->n_losses > 0,
+                             err);
+}
+
 static int run_steps(struct sr_change *change, const Strongroom__Command *command,
                      struct sr_err *err)
 {
@@ -228,6 +243,9 @@ static int run_steps(struct sr_change *change, const Strongroom__Command *comman
     install->origin = &origin;
     install->command = request;
     memcpy(install->seed, request->random.data, sizeof(install->seed));
+    if (install->newer.count + request->n_losses == 0) { /* the backups had nothing new */
+        return record_inherited(install, err);
+    }
     SR_TRY(audit_start(install, err));
     SR_TRY(sr_control_install_rules(install, store, err));
     SR_TRY(apply_policy_effects(install, change, command, before, err));
@@ -237,6 +255,7 @@ static int run_steps(struct sr_change *change, const Strongroom__Command *comman
     SR_TRY(audit_losses(install, err));
     SR_TRY(sr_control_install_finish(install, store, (struct sr_keys_point){0},
                                      &(struct sr_control_installed){0}, err));
+    SR_TRY(record_inherited(install, err));
     return record_result(install, err);
 }
 

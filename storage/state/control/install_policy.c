@@ -186,9 +186,9 @@ static bool still_applies(const struct sr_control_install *install,
     case SR_ACTION_KIND(DROP_INDEX):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
                                      sr_bytes_of(action->drop_index));
-    case SR_ACTION_KIND(ADOPTION):
     case SR_ACTION_KIND(PURGE):
-        return true; /* their objects have no rows */
+        return true;              /* records have no rows */
+    case SR_ACTION_KIND(DISCARD): /* this cluster may lack what the requester had */
     default:
         break;
     }

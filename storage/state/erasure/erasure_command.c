@@ -11,9 +11,11 @@
 #include "proto/command.h"
 #include "proto/message.h"
 #include "proto/subject.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/erasure_state.h"
@@ -74,7 +76,7 @@ static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData ran
  * hash follows it.
  */
 
-enum { RESPONSE_ERASURE = 2, RESPONSE_HIDDEN = 3, RESPONSE_KEY_EPOCH = 4 };
+enum { RESPONSE_ERASURE = 2, RESPONSE_HIDDEN = 3 };
 
 struct step {
     struct erasure_builder *builder;
@@ -124,8 +126,6 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
         size_t content = sr_response_begin(buf, (uint8_t)SR_RESPONSE_BYTES(field));
         sr_message_append(buf, message);
         sr_response_end(buf, content);
-        sr_response_number(buf, SR_RESPONSE_NUMBER(RESPONSE_KEY_EPOCH),
-                           step->builder->state.hidden_epoch);
     }
 }
 
@@ -188,7 +188,6 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
                             step->hidden == NULL ? &hidden : NULL);
     sr_subjects_advance(step->table, NULL);
     enter_epoch(state, step->command->random);
-    state->hidden_epoch = state->key_epoch;
     sr_count(&step->builder->store->metrics.erasure_requests, step->hidden == NULL);
     reply_hidden(step, &hidden);
     return sr_change_end(&step->change, err);
@@ -277,10 +276,16 @@ static int destroy(struct step *step, struct sr_err *err)
     struct erasure_builder *builder = step->builder;
     Strongroom__ErasureState *state = &builder->state;
     Strongroom__ErasureEntry *entry = &builder->entry;
+    /* A takeover only repeats what another cluster has decided with the holds that it had. */
+    if (!builder->repeats_erasure && sr_apply_may_lack_holds(builder->store)) {
+        step->error = SR_API_REMAINDER_UNREAD;
+        return SR_OK;
+    }
     SR_TRY(charge(step, false, err));
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
+    state->erasure_index = builder->store->apply.applied_index + 1;
     strongroom__erasure_entry__init(entry);
     entry->number = ++state->erasures;
     entry->subject = step->command->subject;
@@ -484,6 +489,9 @@ static void inherit(struct erasure_builder *builder)
     add_abandoned_clusters(builder);
     state->inherited_revision = builder->store->apply.revision;
     state->key_index = 0;
+    /* The index is of another log. The erasures are witnessed with this cluster's first backups. */
+    state->erasure_index = builder->store->apply.applied_index + 1;
+    sr_control_note_change(builder->store);
     state->n_targets = 0;
     state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
     /* A backup from before a pattern has legacy values up to its own last revision. */
@@ -577,7 +585,6 @@ static enum sr_api_error update_target(struct erasure_builder *builder,
 {
     bool is_valid = target->destroyed <= builder->state.erasures &&
                     target->confirmed <= target->destroyed &&
-                    target->key_epoch <= builder->state.key_epoch &&
                     strlen(target->error) <= SR_ERASURE_TEXT_BYTES_MAX;
     for (size_t i = 0; is_valid && i < builder->state.n_targets; i++) {
         if (strcmp(builder->targets[i]->name, target->name) == 0) {
@@ -706,6 +713,7 @@ int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_B
     } else if (may_advance(builder, request->random)) {
         (void)sr_subjects_erase(store->subjects, id, request->random.data, store->apply.revision);
         enter_epoch(&builder->state, request->random);
+        builder->state.erasure_index = store->apply.applied_index + 1;
     } else {
         *ret_error = SR_API_ERASURE_INVALID;
     }

@@ -44,6 +44,20 @@ static int64_t recent_at(const Strongroom__BackupCatalog *catalog, const char *t
                    chain != NULL ? chain->pruned_revision : INT64_MAX);
 }
 
+/* Once the keys of a superseded cluster are deleted, its backups need those of this one. */
+static bool may_have_superseded_backups(const Strongroom__BackupCatalog *catalog)
+{
+    bool may_have = false;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        may_have |= catalog->chain[i]->kind == SR_ARCHIVE_FULL && !catalog->chain[i]->is_surveyed &&
+                    catalog->n_inherited > 0;
+    }
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        may_have |= catalog->superseded[i]->backups > 0;
+    }
+    return may_have;
+}
+
 static struct needs needs_of(const Strongroom__ErasureState *state,
                              const Strongroom__BackupCatalog *catalog,
                              const struct sr_config_backup *backup)
@@ -64,10 +78,8 @@ static struct needs needs_of(const Strongroom__ErasureState *state,
             needs.recent = smaller(needs.recent, recent_at(catalog, state->copies[i]->target));
         }
     }
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        if (catalog->related[i]->backups > 0) {
-            needs.unlisted = larger(needs.unlisted, state->inherited_revision);
-        }
+    if (may_have_superseded_backups(catalog)) {
+        needs.unlisted = larger(needs.unlisted, state->inherited_revision);
     }
     return needs;
 }

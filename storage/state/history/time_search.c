@@ -122,6 +122,24 @@ bool sr_history_lacks(struct sr_store *store, int64_t revision, uint64_t commit_
            (own_ms != 0 && commit_ms != 0 && own_ms != commit_ms);
 }
 
+/* The last revision has no event after a takeover that has skipped to it, or after a compaction of
+ * its deletion. The timeline still has its time. */
+static bool is_last_commit(struct sr_store *store, int64_t revision, uint64_t commit_ms)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    return sr_view_open(store, &view, &(struct sr_err){0}) == SR_OK &&
+           view->state.revision == revision && view->state.timeline.commit_ms == commit_ms;
+}
+
+bool sr_history_has(struct sr_store *store, int64_t revision, uint64_t commit_ms)
+{
+    if (revision <= 1) {
+        return true; /* the empty store */
+    }
+    return commit_ms != 0 && (is_last_commit(store, revision, commit_ms) ||
+                              sr_commit_time_of(store, revision) == commit_ms);
+}
+
 int64_t sr_revision_before(const struct sr_view *view, int64_t count)
 {
     const struct sr_gap *gaps = view->state.timeline.gaps;

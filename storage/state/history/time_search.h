@@ -28,6 +28,9 @@ uint64_t sr_commit_time_of(struct sr_store *store, int64_t revision);
 /* Whether it is certain that the history of @store has no @revision that was committed at
  * @commit_ms (0: unknown). False if that revision is compacted. Any thread; blocks on the disk. */
 bool sr_history_lacks(struct sr_store *store, int64_t revision, uint64_t commit_ms);
+/* Whether it is certain that it has. False if that revision is compacted, unless it is the last
+ * one. Any thread; blocks on the disk. */
+bool sr_history_has(struct sr_store *store, int64_t revision, uint64_t commit_ms);
 /* Returns the revision that precedes that of @view by @count, not counting those that a restore or
  * a promotion has skipped. It is below 1 if there are not that many. */
 int64_t sr_revision_before(const struct sr_view *view, int64_t count);

@@ -67,9 +67,8 @@ void sr_pending_remove(struct sr_pending_list *list, const Strongroom__V1__Pendi
     list->state->n_pending = kept;
 }
 
-Strongroom__V1__PendingAction *sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms)
+void sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms)
 {
-    Strongroom__V1__PendingAction *due = NULL;
     for (size_t i = 0; i < list->state->n_pending; i++) {
         Strongroom__V1__PendingAction *action = list->actions[i];
         uint64_t left_ms = action->grace_period_ms - action->elapsed_ms;
@@ -78,9 +77,7 @@ Strongroom__V1__PendingAction *sr_pending_elapse(struct sr_pending_list *list, u
             action->elapsed_ms += elapsed_ms < left_ms ? elapsed_ms : left_ms;
         }
         action->is_counting = true;
-        due = due == NULL && action->elapsed_ms == action->grace_period_ms ? action : due;
     }
-    return due;
 }
 
 void sr_pending_inherit(Strongroom__V1__PolicyState *state, uint64_t now_ms)

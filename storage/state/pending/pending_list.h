@@ -35,8 +35,8 @@ Strongroom__V1__PendingAction *sr_pending_add(struct sr_pending_list *list,
 /* @action may be NULL. It stays valid. */
 void sr_pending_remove(struct sr_pending_list *list, const Strongroom__V1__PendingAction *action);
 
-/* Advances the grace periods by @elapsed_ms. Returns the oldest action that is due, or NULL. */
-Strongroom__V1__PendingAction *sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms);
+/* Advances the grace periods by @elapsed_ms. None passes its end. */
+void sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms);
 
 /* For a new cluster that is created at @now_ms. It may lack the last cancellations and requests of
  * its predecessor. So the grace periods of @state restart, and the IDs jump ahead like revisions.

@@ -9,6 +9,7 @@
 #include "proto/member.h"
 #include "proto/message.h"
 #include "proto/subject.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/state/apply_internal.h"
 
 static bool names(const struct sr_dictionary_rule *rule, const char *name, unsigned version)
@@ -133,6 +134,7 @@ static int install(struct sr_store *store, Strongroom__V1__DictionaryState next,
     struct sr_system_record *record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
     SR_TRY(sr_dictionary_state_check(store, record, err));
+    sr_control_note_change(store);
     return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_DICTIONARIES,
                                     SR_TAKE(record), err);
 }

@@ -11,6 +11,7 @@
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/backup/backups.h"
 
 static enum sr_api_error check_request(struct sr_bytes name, const char *reason)
 {
@@ -140,6 +141,10 @@ int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingA
     }
     if (!is_purge(action)) {
         sr_retention_release(&step->edit, step->next, name_of(action));
+        return SR_OK;
+    }
+    if (sr_apply_may_lack_holds(step->change->store)) {
+        *step->error = SR_API_REMAINDER_UNREAD;
         return SR_OK;
     }
     sr_audit_keys_add(&step->change->store->apply_context->audit.description.keys, SR_AUDIT_DELETE,

@@ -4,6 +4,7 @@
  * weakens protection. Then it becomes a pending action (storage/state/pending/pending_list.h).
  */
 #include "storage/state/policy/policy_command.h"
+#include "storage/state/backup/backups.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,17 +15,16 @@
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
 #include "storage/state/apply_internal.h"
-#include "storage/state/backup/catalog.h"
-#include "storage/state/backup/related.h"
 #include "storage/state/index/build.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/pending/pending_list.h"
 #include "storage/state/policy/dictionaries.h"
+#include "storage/state/policy/discard.h"
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/policy_effects.h"
 #include "storage/state/policy/revocations.h"
 
-/* In PolicyChangeResponse. BackupAdoptResponse and IndexChangeResponse have the same pending_id. */
+/* In PolicyChangeResponse. IndexChangeResponse has the same pending_id. */
 enum {
     RESPONSE_VERSION = 2,
     RESPONSE_PENDING_ID = 3,
@@ -42,7 +42,7 @@ struct step {
     const struct sr_policy *current; /* the defaults if there is none */
     Strongroom__V1__PolicyState next;
     struct sr_pending_list pending;
-    Strongroom__V1__PendingAdoption adoption; /* these two are for an action that is added */
+    struct sr_discard discard; /* these two are for an action that is added */
     Strongroom__V1__PendingPurge purge;
     struct sr_index_editor *indexes;
     uint64_t *revoked;       /* owned; NULL unless the command adds revocations */
@@ -104,12 +104,8 @@ static void describe_action(const struct step *step, const char *operation,
     case SR_ACTION_KIND(PURGE):
         sr_hold_action_describe(step->store, action);
         break;
-    case SR_ACTION_KIND(ADOPTION):
-        for (size_t i = 0; i < action->adoption->n_clusters; i++) {
-            sr_audit_detail(description, "adopt", "%016" PRIx64, action->adoption->clusters[i]);
-        }
-        sr_audit_detail(description, "retire", "%d", action->adoption->retire != 0);
-        sr_audit_detail(description, "forced", "%d", action->adoption->forced != 0);
+    case SR_ACTION_KIND(DISCARD):
+        sr_discard_describe(step->store, action->discard);
         break;
     case SR_ACTION_KIND(POLICY): /* the caller adds its differences, which can need more entries */
     default:
@@ -176,29 +172,6 @@ static int describe_version(struct step *step, const char *operation)
     return describe_policy(step);
 }
 
-static int change_catalog(struct step *step, Strongroom__BackupChange__ChangeCase kind,
-                          Strongroom__BackupAdopt adopt)
-{
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    change.change_case = kind;
-    change.adopt = &adopt; /* or retire: they share a union */
-    return sr_backup_apply(step->store, step->change->hash, &change, &step->error, step->err);
-}
-
-static int run_adoption(struct step *step, const Strongroom__V1__PendingAction *action)
-{
-    Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
-    adopt.cluster_id = action->adoption->clusters;
-    adopt.n_cluster_id = action->adoption->n_clusters;
-    adopt.retire = action->adoption->retire;
-    adopt.forced = action->adoption->forced;
-    adopt.forced_until_ms = action->time_ms; /* that cluster may have run since */
-    return change_catalog(step,
-                          adopt.forced ? STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
-                                       : STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE,
-                          adopt);
-}
-
 static int run_policy(struct step *step, const Strongroom__V1__PendingAction *action,
                       const char *operation)
 {
@@ -221,8 +194,8 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
         return run_policy(step, action, operation);
-    case SR_ACTION_KIND(ADOPTION):
-        return run_adoption(step, action);
+    case SR_ACTION_KIND(DISCARD):
+        return sr_discard_run(step->store, action->discard, step->err);
     case SR_ACTION_KIND(DROP_INDEX):
         step->error = sr_index_drop(step->indexes, action->drop_index);
         return SR_OK;
@@ -353,9 +326,24 @@ static int advance_erasures(struct step *step, uint64_t elapsed_ms)
                       : SR_OK;
 }
 
+/* Returns the oldest action that is due, or NULL. A purge stays pending while a legal hold may be
+ * unknown. It must not delay later actions, one of which may discard that remainder. */
+static const Strongroom__V1__PendingAction *find_due(const struct step *step)
+{
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = step->next.pending[i];
+        if (action->elapsed_ms == action->grace_period_ms &&
+            (action->kind_case != SR_ACTION_KIND(PURGE) || !sr_apply_may_lack_holds(step->store))) {
+            return action;
+        }
+    }
+    return NULL;
+}
+
 static int apply_elapse(struct step *step, uint64_t elapsed_ms)
 {
-    const Strongroom__V1__PendingAction *due = sr_pending_elapse(&step->pending, elapsed_ms);
+    sr_pending_elapse(&step->pending, elapsed_ms);
+    const Strongroom__V1__PendingAction *due = find_due(step);
     SR_TRY(advance_erasures(step, elapsed_ms));
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     audit->skip_entry = due == NULL;
@@ -477,43 +465,31 @@ static int request_purge(struct step *step, const Strongroom__V1__PurgeRequest *
     return request_named(step, "policy.purge", SR_ACTION(PURGE, purge, &step->purge));
 }
 
-static void request_adoption(struct step *step, const Strongroom__BackupAdopt *adopt)
+static int request_discard(struct step *step, uint64_t cluster_id)
 {
-    strongroom__v1__pending_adoption__init(&step->adoption);
-    step->adoption.clusters = adopt->cluster_id;
-    step->adoption.n_clusters = adopt->n_cluster_id;
-    step->adoption.retire = adopt->retire;
-    step->adoption.forced = adopt->forced;
-    Strongroom__V1__PendingAction wanted = SR_ACTION(ADOPTION, adoption, &step->adoption);
+    struct sr_audit_description *description = name_entry(step, "policy.discard");
+    step->error = sr_discard_select(step->store, cluster_id, &step->discard);
+    sr_discard_describe(step->store, &step->discard.action);
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    Strongroom__V1__PendingAction wanted = SR_ACTION(DISCARD, discard, &step->discard.action);
     const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
+    /* The remainder has changed, so the new request gives up more than the earlier one. */
+    if (earlier != NULL && !sr_discard_equals(earlier->discard, wanted.discard)) {
+        sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
+        sr_pending_remove(&step->pending, earlier);
+        earlier = NULL;
+    }
     if (earlier != NULL) {
         step->pending_id = earlier->id;
+    } else if (step->current->erasure.grace_period_ms == 0) {
+        return sr_discard_run(step->store, wanted.discard, step->err);
     } else {
         (void)add_action(step, wanted);
     }
-}
-
-/* A plain adoption takes effect now. What can lose records waits: deleting the backups, or keys
- * that this cluster may lack. */
-static int apply_adoption(struct step *step, Strongroom__BackupAdopt adopt)
-{
-    if (adopt.n_cluster_id == 0 || adopt.n_cluster_id > SR_BACKUP_RELATED_MAX) {
-        step->error = SR_API_BACKUP_INVALID;
-        return SR_OK;
-    }
-    if (step->next.version > 0 && step->current->erasure.grace_period_ms > 0) {
-        request_adoption(step, &adopt);
-        adopt.retire = adopt.forced = false;
-    }
-    int status = step->error == SR_API_NONE
-                     ? change_catalog(step, STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT, adopt)
-                     : SR_OK;
-    struct sr_audit_description *description = name_entry(step, "backup.adopt");
-    sr_audit_describe(description, &step->command->backup->adopt->base);
-    if (step->pending_id != 0 && step->error == SR_API_NONE) {
-        sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
-    }
-    return status;
+    sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
+    return SR_OK;
 }
 
 /* Duplicates that are written without a unique index stay, so dropping one waits. */
@@ -564,9 +540,6 @@ static int change_index(struct step *step, const Strongroom__V1__PolicyChange *c
 
 static int dispatch(struct step *step)
 {
-    if (step->command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP) {
-        return apply_adoption(step, *step->command->backup->adopt);
-    }
     const Strongroom__V1__PolicyChange *change = step->command->policy;
     if (change->random.len != SR_POLICY_RANDOM_BYTES || step->next.version == UINT32_MAX ||
         strlen(step->command->actor) > SR_ACTOR_BYTES_MAX) {
@@ -584,6 +557,8 @@ static int dispatch(struct step *step)
                              SR_ACTION(RELEASE_HOLD, release_hold, change->release_hold));
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE) {
         return request_purge(step, change->purge);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DISCARD) {
+        return request_discard(step, change->discard);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         return apply_elapse(step, change->elapse);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY) {
@@ -606,8 +581,7 @@ static void respond(const struct step *step, struct sr_reply *reply)
     if (!sr_reply_is_open(reply)) {
         return;
     }
-    bool is_policy = step->command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
-                     !is_index_change(step->command->policy);
+    bool is_policy = !is_index_change(step->command->policy);
     sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_VERSION),
                        is_policy ? (int64_t)step->next.version : 0);
     sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_PENDING_ID),
@@ -669,8 +643,6 @@ static bool bypasses_policy(const Strongroom__Command *command)
         return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
-    case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        return command->backup->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE ||
                (command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE &&

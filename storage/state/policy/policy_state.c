@@ -39,8 +39,8 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
     case SR_ACTION_KIND(POLICY):
         return action->policy->n_settings > 0 &&
                are_valid(action->policy->settings, action->policy->n_settings);
-    case SR_ACTION_KIND(ADOPTION):
-        return action->adoption->n_clusters > 0;
+    case SR_ACTION_KIND(DISCARD):
+        return action->discard->n_manifest_sha256 > 0;
     case SR_ACTION_KIND(DROP_INDEX):
         return action->drop_index[0] != 0;
     case SR_ACTION_KIND(RELEASE_HOLD):

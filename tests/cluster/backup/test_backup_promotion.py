@@ -11,6 +11,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import messages
 from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.remainders import wait_inherited
 from harness.backup.restore import BackedUpCluster, listing
 from harness.backup.takeover import JUST_STOPPED, UNREADABLE_BACKUPS, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
@@ -72,19 +73,19 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     assert len(list((deployment.target / new).glob("full/*.srm"))) == 1
     assert listing(deployment.target / old) == stored
 
-    # The adoption waits for a restore test, and keeps the audit segments.
+    # The successor deletes the old subject keys, and keeps the backups and the audit segments.
     before = deployment.path / "before"
     shutil.copytree(deployment.target / old, before / old)
     verified = cluster.strongroom("backup", "verify", *source, "--recovery-key", deployment.key).stdout
     assert f"using cluster {new}, the successor of cluster {old}, which was signed by {old_signer}" in verified
     restored = deployment.restore("--rehearsal", "--to", deployment.path / "restored")
     assert restored.returncode == 0 and f"source       cluster {new}" in restored.stdout, restored.stderr
-    cluster.strongroom("backup", "adopt", "--retire")
+    wait_inherited(cluster, old)
     assert record_wipes(cluster) == [("cluster", "")] + [("member", name) for name in ("n1", "n2", "n3")]
     wait_complete(standby, 1)
     left = Investigator(deployment.key).read_target(deployment.target)
     assert not left.decrypts(b"person/1/") and left.decrypts(b"person/2/")
-    assert not listing(deployment.target / old)
+    assert listing(deployment.target / old) == stored
     entries = audited.search(cluster, *source, "--recovery-key", deployment.key)
     assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
     assert audited.verify(cluster, *source, "--recovery-key", deployment.key)[0]["first"] == 1
@@ -108,7 +109,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     assert deployment.restore().returncode == 0
     standby.standby = False  # its configuration now lists no other member
     assert records(deployment.start()) == {b"person/2/notes": b"notes of 2", b"person/3/notes": b"notes of 3"}
-    assert step(standby, "Status").membership.previous_clusters == [int(old, 16), int(new, 16)]
+    wait_for(lambda: {f"{backup.cluster_id:016x}" for backup in catalog(standby).inherited} == {old, new}, "both to be inherited")
 
 
 def catalog(node):
@@ -140,8 +141,8 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     promote(cluster, "--force", "--i-know-they-are-gone", loss=UNREADABLE_BACKUPS)
     assert primary.wait_exit() == EXIT_SUPERSEDED and "has taken over" in primary.log()
 
-    # A recovered cluster knows both as predecessors, but has no lineage that an old member could follow.
-    [promotion] = step(standby, "Status").membership.lineage.promotions
+    # A recovered cluster has no lineage that an old member could follow.
+    assert len(step(standby, "Status").membership.lineage.promotions) == 1
     standby.kill()
     source = RecoverySource(standby)
     move(standby, "recovered")
@@ -150,4 +151,3 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     wait_for(standby.status, "the recovered node to start")
     found = step(standby, "Status")
     assert not found.lineage.promotions and not found.membership.lineage.promotions
-    assert found.membership.previous_clusters == [promotion.from_cluster_id, promotion.cluster_id]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the runbooks for a rehearsed restore, a disaster, and a lost quorum, and the adoption that ends the last two."""
+"""Tests the runbooks for a rehearsed restore, a disaster, and a lost quorum."""
 
 import json
 import shutil
@@ -7,8 +7,11 @@ import time
 
 import pytest
 
+from harness.backup import recover as recovering
 from harness.backup.disasters import recover, restore
+from harness.backup.remainders import wait_remainder
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
+from harness.backup.takeover import LATER_BACKUPS, OTHER_HISTORY, accept_losses, losses
 from harness.cluster import Cluster
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
 from harness.erasure.investigator import Investigator
@@ -63,6 +66,7 @@ def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, el
     revision = put(deployment.nodes[0], b"person/1/notes", b"1")
     deployment.wait_backed_up()
     assert "not a rehearsal" in deployment.cluster.strongroom("cluster", "rehearsal-report", check=False).stderr
+    original = deployment.nodes[0].stored_cluster_id()
     deployment.end()
     stored, evidence = listing(deployment.target), deployment.path / "evidence.json"
     for _ in range(2):
@@ -81,8 +85,8 @@ def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, el
         elsewhere.wait_ready()
         assert elsewhere.status().startswith("rehearsal")
         assert json.loads(elsewhere.strongroom("cluster", "rehearsal-report", "--json").stdout) == report
-        for command in "create", "adopt":
-            assert "is a rehearsal" in elsewhere.strongroom("backup", command, check=False).stderr
+        for command in ["create"], ["discard", original]:
+            assert "is a rehearsal" in elsewhere.strongroom("backup", *command, check=False).stderr
         node.kill()
         shutil.rmtree(node.data_dir)
     assert listing(deployment.target) == stored
@@ -108,7 +112,7 @@ def test_a_runbook_twice_on_the_same_machines(deployment, runbook):
     assert [cluster.get(f"kept/{number}") for number in (1, 2)] == ["1", "1"]
 
 
-def test_an_adoption_keeps_the_keys_of_another_history_with_the_same_revisions(deployment):
+def test_a_recovery_keeps_the_keys_of_another_history_with_the_same_revisions(deployment):
     cluster, [node] = deployment.cluster, deployment.nodes
     cluster.start()
     put(node, b"person/1/notes", b"in both")
@@ -123,6 +127,12 @@ def test_an_adoption_keeps_the_keys_of_another_history_with_the_same_revisions(d
     copy.rename(node.data_dir)
     cluster.start()
     put(node, b"person/3/notes", b"reuses the revision")
-    with pytest.raises(AssertionError, match="writes that this cluster lacks"):
-        recover(deployment, node)
+    node.kill()
+    old, source = node.stored_cluster_id(), recovering.RecoverySource(node)
+    recovering.backdate(recovering.move(node, "recovered"))
+    rejected = recovering.recover(cluster, node, [source], "--takeover-key", deployment.key)
+    assert any(OTHER_HISTORY in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr
+    assert accept_losses(rejected, OTHER_HISTORY, LATER_BACKUPS).returncode == 0
+    cluster.start()
+    assert wait_remainder(cluster, old)["has_keys"]
     assert Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/2/")

@@ -14,18 +14,18 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness import messages
 from harness.admin import wait_blocked, wait_unready
 from harness.audit import cluster as audited
 from harness.audit.cluster import now
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes, write
 from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, wait_announced
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
 from harness.erasure import cluster as erasing
 from harness.erasure.cluster import restore_new_cluster
-from harness.settings import configure, reload
+from harness.settings import configure
 
 
 @pytest.fixture
@@ -421,16 +421,6 @@ def test_users_that_change_between_writes_are_restored(tmp_path, is_audited):
     deployment = BackedUpCluster(tmp_path, size=1)
     cluster = deployment.cluster
 
-    def backed_up_epoch():
-        with cluster.nodes[0].channel() as channel:
-            status = channel.unary_unary("/strongroom.v1.Backup/Status")(b"", timeout=WAIT_TIMEOUT_S)
-        return max(chain.rules_epoch for chain in messages.BackupStatusResponse.FromString(status).catalog.chain)
-
-    def change_user(*words):
-        before = backed_up_epoch()
-        cluster.strongroom("user", *words)
-        wait_for(lambda: backed_up_epoch() > before, "a backup of the change")
-
     def restored_users(*options):
         restored = restore_new_cluster(deployment, *options)
         assert restored.returncode == 0, restored.stderr
@@ -442,12 +432,12 @@ def test_users_that_change_between_writes_are_restored(tmp_path, is_audited):
         cluster.start()
         cluster.put("a", "1")
         deployment.wait_backed_up()
-        change_user("add", "ann", "--no-password")
+        cluster.strongroom("user", "add", "ann", "--no-password")
         point = time_between_writes()
-        change_user("add", "bob", "--no-password")
+        cluster.strongroom("user", "add", "bob", "--no-password")
         cluster.put("a", "2")
         deployment.wait_backed_up()
-        change_user("delete", "ann")
+        cluster.strongroom("user", "delete", "ann")
         assert restored_users() == ["bob"]
         assert restored_users("--at", point) == ["bob"]
 
@@ -461,9 +451,8 @@ def test_a_restore_within_a_backup_keeps_authentication_enabled(tmp_path, stops_
         cluster.strongroom("backup", "create")
         away = deployment.target.rename(tmp_path / "away")  # so that one backup has all that follows
         for name in "root", "app":
-            cluster.strongroom("user", "add", name, "--no-password")
-            cluster.strongroom("user", "grant-role", name, "root")
-        cluster.strongroom("auth", "enable")
+            unwitnessed(cluster, f"user add {name} --no-password", f"user grant-role {name} root")
+        unwitnessed(cluster, "auth enable")
         cluster.put("a", "1")
         point = cluster.revision() if stops_within else time_between_writes()
         if stops_within:
@@ -497,10 +486,7 @@ def test_a_restore_to_a_time_has_the_latest_users(tmp_path, kind):
             deployment.wait_backed_up()
         point = time_between_writes()
         run("user add late --no-password", "user delete gone")
-        if kind == "incremental":
-            reload(node, {"backup.incremental_interval": "500ms"})
-            deployment.wait_backed_up()
-        else:
+        if kind != "incremental":
             run("backup create")
         node.kill()
         if kind == "only full":

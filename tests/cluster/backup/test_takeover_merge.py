@@ -14,9 +14,9 @@ from harness.audit.report_cluster import add_users
 from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, move, recover
-from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses, wait_announced
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
 from harness.erasure.cluster import PATTERN, status
@@ -59,7 +59,8 @@ def test_a_restore_from_the_older_of_two_targets_has_the_changes_at_the_other(si
     run(site.cluster, "user add leaver --no-password", "user add stayer --no-password", "put person/1/notes a")
     site.back_up(site.cluster)
     with unreachable(site.target):
-        run(site.cluster, "user delete leaver", "hold place person/1/ --reason case", "put bed/7 taken")
+        unwitnessed(site.cluster, "user delete leaver", "hold place person/1/ --reason case")
+        site.cluster.put("bed/7", "taken")
         site.back_up(site.cluster, slice(1, None))
         site.first.kill()
     new = site.spare()
@@ -73,7 +74,8 @@ def test_a_restore_within_a_backup_keeps_an_earlier_deletion_of_a_user(site):
     run(site.cluster, "user add leaver --no-password", "user add stayer --no-password")
     back_up_changes(site.cluster)
     with unreachable(site.target):  # so that one backup has all that follows
-        run(site.cluster, "user delete leaver", "put bed/7 taken")
+        unwitnessed(site.cluster, "user delete leaver")
+        site.cluster.put("bed/7", "taken")
         point = site.cluster.revision()
         site.cluster.put("bed/7", "cleaned")
         assert site.first.stop() == 0  # a backup ends at the last flush
@@ -145,8 +147,7 @@ def test_a_new_policy_does_not_skip_an_erasure_below_a_later_pattern(site):
     site.back_up(site.cluster)
     with unreachable(site.target):
         site.cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
-        # It takes effect, and then fails because one target is missing.
-        run(site.cluster, "erase staff/1/ --reason request --yes --wait 0", check=False)
+        run(site.cluster, "erase staff/1/ --reason request --yes --wait 0")
         assert site.cluster.strongroom("get", "staff/1/notes", check=False).stdout == ""
         back_up_changes(site.cluster, slice(1, None))
         site.first.kill()
@@ -165,7 +166,7 @@ def test_a_recovery_reads_the_target_that_a_later_policy_names(site):
     wait_for(lambda: any(site.path.glob("second/*/full/*.srm")), "a backup at the second target")
     back_up_changes(site.cluster)
     with unreachable(site.target):
-        run(site.cluster, "user delete leaver")
+        unwitnessed(site.cluster, "user delete leaver")
         back_up_changes(site.cluster, slice(1, None))
         site.first.kill()
     move(site.first, "recovered")
@@ -261,36 +262,3 @@ def test_a_successor_that_no_takeover_key_has_signed_adds_no_user(site):
     second.nodes[0].kill()
     site.key = listed_key
     assert_adds_no_user(site, second.nodes[0].stored_cluster_id(), SERVED_SINCE)
-
-
-# ---- What causes a backup ----
-
-def test_an_idle_cluster_with_a_pending_action_uploads_no_backup(site):
-    def archives():
-        return set(site.target.glob("*/*/*.sra"))
-
-    def left_ms():
-        [action] = cli_json(site.cluster, "pending", "list")
-        return action["left_ms"]
-
-    site.run()
-    run(site.cluster, "put person/1/notes a", "purge person/1/notes --reason mistake")
-    back_up_changes(site.cluster)
-    stored, first_ms = archives(), left_ms()
-
-    def has_advanced():
-        """Keeps the last listing before the grace period advanced, so that no backup of the setup counts."""
-        nonlocal stored
-        latest = archives()
-        if left_ms() < first_ms:
-            return True
-        stored = latest
-        return False
-    wait_for(has_advanced, "the grace period to advance")
-    for _ in range(4):  # several intervals of incremental backups
-        known = listing(site.target / "heartbeats").keys()
-        wait_for(lambda known=known: listing(site.target / "heartbeats").keys() - known, "a heartbeat")
-    assert archives() == stored
-
-    run(site.cluster, "user add joiner --no-password")
-    wait_for(lambda: archives() - stored, "a backup of the new user")

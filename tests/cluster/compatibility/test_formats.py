@@ -69,8 +69,9 @@ def test_the_data_directory(released):
     released.still_serves()
     run(released, "audit", "verify")
     # The target of the cluster's policy is where the archive was made.
-    pending = json.loads(run(released, "policy", "apply", released.dir / "policy.yaml", "--json").stdout)["pending"]
-    run(released, "pending", "confirm", str(pending), client="officer")
+    applied = released.change_access("policy", "apply", released.dir / "policy.yaml", "--json", client="root")
+    pending = json.loads(applied.stdout)["pending"]
+    released.change_access("pending", "confirm", str(pending), client="officer")
     wait_for(lambda: run(released, "backup", "create", check=False).returncode == 0, "a new backup")
 
 

@@ -2,7 +2,6 @@
 """Tests that no copy yields an erased subject's records, and that all other records stay intact."""
 
 import concurrent.futures
-import json
 import os
 import re
 import shutil
@@ -135,10 +134,6 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
                                f"{len(values)} erased values decrypt with any of {len(after.keys)} keys")
 
 
-def fingerprint(cluster):
-    return json.loads(cluster.strongroom("backup", "status", "--json").stdout)["fingerprint"]
-
-
 def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deployment):
     cluster = deployment.cluster
     node, section = deployment.nodes[0], deployment.nodes[0].backup
@@ -199,13 +194,9 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     deployment.wait_backed_up()
     record_wipes(cluster)
     erase(cluster, "person/1/", "--wait", "0")
-    wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
-    assert old_cluster in status(node).holders[-1].error and status(node).state.completed == 1
-    assert second.read_bytes() == new_keys
-    for path in second.parent.glob(f"{old_cluster}-*"):
-        path.unlink()
     wait_complete(node, 2)
-    options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
+    assert not list(second.parent.glob(f"{old_cluster}-*"))
+    options = ["--cluster", old_cluster]  # with the keys of its successor
     assert accept_losses(restore_new_cluster(deployment, *options, "--at", str(early)), SERVED_SINCE).returncode == 0
     assert records(deployment.start()) == {b"ward/1": b"ward data"}
     assert accept_losses(restore_new_cluster(deployment, *options), SERVED_SINCE).returncode == 0

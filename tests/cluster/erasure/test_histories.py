@@ -10,6 +10,7 @@ import pytest
 from harness.backup.disasters import undo_takeover
 from harness.backup.restore import BackedUpCluster
 from harness.backup.takeover import LATER_BACKUPS, losses, wait_announced
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
 from harness.failover import promote, replicate, wait_leaderless
@@ -91,11 +92,12 @@ def test_verify_and_restore_do_not_select_an_undone_promotion(regions):
 
 
 @pytest.mark.parametrize("loses_erasure", [False, True])
-def test_a_restore_before_the_adoption_uses_the_keys_that_have_the_last_erasure(regions, loses_erasure):
+def test_a_restore_of_a_predecessor_uses_the_keys_that_have_the_last_erasure(regions, loses_erasure):
     cluster, (primary, standby) = regions.cluster, regions.nodes
     if loses_erasure:
         assert standby.stop() == 0
-        erase(cluster, "person/2/")
+        unwitnessed(cluster, "erase person/2/ --reason request --yes")
+        regions.wait_backed_up()
     fail_over(regions)
     if not loses_erasure:
         erase(cluster, "person/1/", "--cancel")
@@ -117,7 +119,7 @@ def test_a_restore_stops_if_its_target_missed_a_hold(tmp_path):
         start_with_subjects(cluster)
         cluster.strongroom("backup", "create")
         away = deployment.target.rename(tmp_path / "away")
-        cluster.strongroom("hold", "place", "person/1/", "--reason", "case 17")
+        unwitnessed(cluster, "hold place person/1/ --reason case")
         held = cluster.revision()
 
         def has_hold():

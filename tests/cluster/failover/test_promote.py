@@ -17,6 +17,7 @@ from harness.admin import wait_durable
 from harness.audit import cluster as audit
 from harness.backup.recover import RecoverySource, add, move, recover
 from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
@@ -307,7 +308,7 @@ def test_lost_writes_include_those_of_a_hidden_subject(make):
     replicate(cluster)
     new.kill()
     cluster.strongroom("blob", "put", "person/1/scan", "--file", __file__)
-    cluster.strongroom("erase", "person/1/", "--reason", "wrong person", "--yes")
+    unwitnessed(cluster, "erase person/1/ --reason mistake --yes")
     old.kill()
     new.start()
     wait_leaderless([new])

@@ -14,6 +14,7 @@ from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, UNREADABLE_BACKUPS, digest_of, losses, wait_announced
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json
 from harness.consistency import checks
@@ -87,9 +88,9 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
     hide(cluster, 4)
     stop_standbys(site)
 
-    run(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
-        "index create ward --keys person/*/notes --field ward")
-    hide(cluster, 1)
+    unwitnessed(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver")
+    run(cluster, "index create ward --keys person/*/notes --field ward")
+    hide(cluster, 1, "--wait 0")
     erase(cluster, 2)
     back_up_changes(cluster)
     old = site.first.stored_cluster_id()
@@ -130,10 +131,9 @@ def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
     cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"], "audit.enabled": True, "backup.targets": site.first.backup["targets"]})
     back_up_changes(cluster)
     with unreachable(site.target):
-        run(cluster, "user delete leaver")
-        # These take effect, and then fail because one target is missing.
-        run(cluster, "erase staff/1/ --reason request --yes --wait 0", check=False)
-        run(cluster, "erase staff/1/ --confirm --reason checked --yes --wait 0", client="root", check=False)
+        unwitnessed(cluster, "user delete leaver")
+        run(cluster, "erase staff/1/ --reason request --yes --wait 0")
+        run(cluster, "erase staff/1/ --confirm --reason checked --yes --wait 0", client="root")
         assert not status(site.first).hidden and cluster.get("staff/1/notes") == ""
         back_up_changes(cluster, slice(1, None))
         site.first.kill()
@@ -174,10 +174,10 @@ def test_a_corrupt_later_backup_is_a_loss_and_the_others_are_merged(site):
     cluster = site.cluster
     site.run()
     stop_standbys(site)
-    run(cluster, "hold place person/1/ --reason case")
+    unwitnessed(cluster, "hold place person/1/ --reason case")
     back_up_changes(cluster)
     earlier = set(site.target.glob("*/incremental/*.sra"))
-    run(cluster, "hold place person/2/ --reason case")
+    unwitnessed(cluster, "hold place person/2/ --reason case")
     back_up_changes(cluster)
     site.first.kill()
     start_standbys(site)
@@ -191,7 +191,7 @@ def test_the_changes_before_an_unreadable_full_backup_are_merged(site):
     cluster = site.cluster
     site.run()
     stop_standbys(site)
-    run(cluster, "hold place person/1/ --reason case")
+    unwitnessed(cluster, "hold place person/1/ --reason case")
     back_up_changes(cluster)
     earlier = set(site.target.glob("*/full/*.srm"))
     run(cluster, "key rotate backup")
@@ -230,7 +230,7 @@ def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
     tokens = [log_in(site.first, name, password) for name in names]
     stop_standbys(site)
     cluster.etcdctl("user", "passwd", "changed", "--interactive=false", stdin="new-password-654321\n")
-    run(cluster, "user delete deleted")
+    unwitnessed(cluster, "user delete deleted")
     back_up_changes(cluster)
     site.first.kill()
     start_standbys(site)

@@ -61,7 +61,7 @@ def switch_over(cluster, block, region):
 
 
 def fail_over_and_back(cluster, number):
-    preview, promotion, adoption, export, rebuild, failback = blocks("failover")
+    preview, promotion, export, rebuild, failback = blocks("failover")
     voters = [node for node in cluster.nodes if not cluster.is_standby(node)]
     others = [node for node in cluster.nodes if node not in voters + cluster.secondary]
     for node in others:  # one that is ahead of the source would stop
@@ -74,8 +74,6 @@ def fail_over_and_back(cluster, number):
     run(cluster, preview)
     run(cluster, promotion)
     put(cluster.secondary[0], b"after/%d" % number, b"1")
-    if voters[0].backup:
-        run(cluster, adoption)
     for node in voters:
         node.start()
     for node in voters:
@@ -255,7 +253,7 @@ def test_a_promotion_explains_that_a_standby_missed_a_switchover(make):
     assert records(n1) == {b"late": b"1"}
 
 
-def test_an_adoption_skips_a_target_that_only_the_old_region_used(make):
+def test_erasures_complete_without_a_target_that_only_the_old_region_used(make):
     deployment = make(["primary"], ["secondary"])
     cluster, (n1, s1) = deployment.cluster, deployment.nodes
     (deployment.path / "near").mkdir()
@@ -266,9 +264,7 @@ def test_an_adoption_skips_a_target_that_only_the_old_region_used(make):
     n1.kill()
     promote(cluster)
     cluster.apply_policy({"backup.targets": [{"name": "near", "url": f"file://{deployment.path}/near", "region": "vault"}]})
-    adopted = cluster.strongroom("backup", "adopt", "--wait-timeout", "30", nodes=[s1])
-    assert "near: predecessor" in adopted.stdout and "far: cluster" in adopted.stderr and "skipped" in adopted.stderr
-    cluster.strongroom("backup", "remove-target", "far", nodes=[s1])
+    wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", nodes=[s1], check=False).returncode == 0, "the removal")
     record_wipes(cluster)
     erase(cluster, "person/1/", "--wait", "0")
     wait_complete(s1, 1)

@@ -9,6 +9,7 @@ import pytest
 from harness.audit import cluster as audited
 from harness.backup.disasters import undo_takeover
 from harness.backup.recover import RecoverySource, recover
+from harness.backup.remainders import discard, wait_inherited
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
 from harness.backup.takeover import SERVED_SINCE, accept_losses, losses, wait_announced
 from harness.cluster import free_port, wait_for
@@ -115,7 +116,7 @@ def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
     cluster.strongroom("backup", "create")
     restored = deployment.restore("--rehearsal", "--to", deployment.path / "restored")
     assert f"source       cluster {primary.stored_cluster_id()}" in restored.stdout, restored.stderr
-    cluster.strongroom("backup", "adopt", "--force")
+    discard(cluster, mistake)
     standby.peer_port, standby.address_overrides = peer_port, None
     cluster.nodes.append(standby)
     standby.write_config()
@@ -126,7 +127,7 @@ def test_a_promotion_is_undone_by_an_audited_recovery(deployment):
 
 @pytest.fixture
 def promoted(tmp_path):
-    """The primary is down, and the standby has been promoted and has adopted its objects."""
+    """The primary is down, and the standby has been promoted and has deleted its subject keys."""
     made = BackedUpCluster(tmp_path, size=1, standbys=1)
     primary, standby = made.all = list(made.nodes)
     primary.backup["claim_timeout"] = "2s"
@@ -140,12 +141,13 @@ def promoted(tmp_path):
         put(primary, b"person/2/notes", b"right")
         made.before = time_between_writes()
         put(primary, b"person/1/notes", b"wrong")
-        revision = made.wait_backed_up()
-        wait_for(lambda: standby.status().header.revision >= revision, "the standby to catch up")
+        made.wait_backed_up()
+        index = step(primary, "Status").applied_index
+        wait_for(lambda: step(standby, "Status").applied_index >= index, "the standby to catch up")
         primary.kill()
         promote(made.cluster)
         made.cluster.nodes = [standby]
-        made.cluster.strongroom("backup", "adopt")
+        wait_inherited(made.cluster, primary.stored_cluster_id())
         yield made
     finally:
         made.cluster.nodes = made.all

@@ -12,6 +12,7 @@ from harness.admin import metric
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.backup.restore import time_between_writes
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import erase, put, records, rejection, restore_new_cluster, send, start_with_subjects
@@ -208,7 +209,8 @@ def test_a_restore_within_a_backup_repeats_an_earlier_purge(deployment):
         for value in b"rest", b"walk":
             put(node, KEY.encode(), value)
             put(node, b"person/2/plan", value)
-        request_and_confirm(cluster, "purge", KEY)
+        purge = json.loads(unwitnessed(cluster, f"purge {KEY} --reason mistake --json").stdout)["pending_id"]
+        unwitnessed(cluster, f"pending confirm {purge}", client="root")
         point = put(node, b"lock", b"")
         put(node, b"lock", b"")
     assert restore_new_cluster(deployment, "--at", str(point)).returncode == 0
@@ -228,7 +230,7 @@ def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment
         point = put(node, b"lock", b"")
         if compacts_again:
             send(node, messages.CompactionRequest(revision=point))
-        run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+        unwitnessed(cluster, f"hold place {SUBJECT} --reason case")
     restore(deployment, "--at", str(point))
     assert "walk" in cluster.strongroom("export", "--subject", SUBJECT, "--no-audit").stdout
 

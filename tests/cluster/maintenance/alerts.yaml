@@ -94,3 +94,32 @@ tests:
         exp_samples:
           - {labels: '{alertname="StrongroomBackupMissing", condition="incremental"}', value: 1}
           - {labels: '{alertname="StrongroomBackupMissing", condition="full"}', value: 1}
+  # Changes of access keep arriving. The target near stays slightly behind, and far stops after 10 minutes.
+  # The target far also has an unread remainder, whereas that of near is merged after 10 minutes.
+  - interval: 1m
+    input_series:
+      - series: strongroom_node_info{job="s", instance="a1", cluster="records", cluster_id="1", member="n1"}
+        values: 1x30
+      - series: strongroom_has_leader{job="s", instance="a1"}
+        values: 1x30
+      - series: strongroom_is_leader{job="s", instance="a1"}
+        values: 1x30
+      - series: strongroom_access_change_index{job="s", instance="a1"}
+        values: 100+10x30
+      - series: strongroom_access_witnessed_index{job="s", instance="a1", kind="target", witness="near"}
+        values: 99+10x30
+      - series: strongroom_access_witnessed_index{job="s", instance="a1", kind="target", witness="far"}
+        values: 100+10x10 200x19
+      - series: strongroom_backup_remainder_unread{job="s", instance="a1", target="near"}
+        values: 1x10 0x19
+      - series: strongroom_backup_remainder_unread{job="s", instance="a1", target="far"}
+        values: 1x30
+    promql_expr_test:
+      - expr: count by (condition, kind, witness, target) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples: []
+      - expr: count by (condition, kind, witness, target) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{condition="access", kind="target", witness="far"}', value: 1}
+          - {labels: '{condition="remainder", target="far"}', value: 1}

@@ -38,6 +38,7 @@ CASES = {
     "BackupLate:full": (7, 'backup_last_success_timestamp_seconds,type="full"', "-37000", "-18000", {}),
     "BackupLate:first": (32, 'backup_last_success_timestamp_seconds,type="full"', "0", "1", {}),
     "BackupLate:incremental": (7, "backup_lag_seconds", "301", "20", {}),
+    "BackupLate:access": (7, "access_witnessed_index", "4", "5", {"access_change_index": "5"}),
     "BackupFailing:errors": (9, "backup_failures_total", "0+1", "0 2", {}),
     "BackupFailing:rejected": (3, 'backup_failures_total,reason="full"', "0 1", "1", {}),
     "BackupUntested:failed": (2, "restore_test_last_successful", "0", "1", {}),
@@ -62,6 +63,7 @@ CASES = {
     "ActionPending:waiting": (1, 'pending_actions,kind="policy"', "1", "0", {}),
     "ErasureIncomplete:pending": (1500, "erasures_pending", "1", "1 1 0", {}),
     "ErasureIncomplete:blocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
+    "ErasureIncomplete:remainder": (16, "backup_remainder_unread", "1", "1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
     # Evaluated at 60 s. The first and third have a lifetime of a day, the second of a year.

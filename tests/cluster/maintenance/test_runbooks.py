@@ -186,7 +186,7 @@ def test_lost_quorum(tmp_path):
         node.write_config()
         cluster.nodes = [node]
         Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old, MASTER_KEY=node.master_key_path,
-                TAKEOVER_KEY=deployment.key).run(lambda number: number == 3 and cluster.wait_ready())
+                TAKEOVER_KEY=deployment.key).run()
         cluster.wait_ready()
         assert cluster.get("key/19") == "19"
         cluster.still_serves()

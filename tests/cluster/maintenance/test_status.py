@@ -147,6 +147,7 @@ def test_the_admin_port_has_the_json_of_the_command_without_the_fields_for_clien
         return different_fields(json.loads(admin(node, "/status")[1]), command)
 
     merged = {"healthy", "responses"}
-    for_clients = {"client_urls", "rehearsal", "fingerprint", "retired_fingerprints", "url", "generation", "store", "related",
-                   "prefix_id", "prefix_conflict", "restorable_from_ms", "restorable_until_ms", "claimed_sequence", "failed_ms"}
+    for_clients = {"client_urls", "rehearsal", "fingerprint", "retired_fingerprints", "url", "generation", "store", "superseded",
+                   "blocks_erasures", "prefix_id", "prefix_conflict", "restorable_from_ms", "restorable_until_ms",
+                   "claimed_sequence", "failed_ms"}
     wait_for(lambda: differences() == merged | for_clients, lambda: f"equal outputs: {differences() ^ (merged | for_clients)}")

@@ -4,7 +4,6 @@
 import contextlib
 import copy
 import json
-import os
 import re
 import shutil
 import time
@@ -20,6 +19,7 @@ from harness.alerts import RULES, promtool
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.auth.tls import connect
+from harness.backup.remainders import discard, superseded, wait_inherited
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, nested, to_yaml, wait_for
 from harness.command import cli_json
@@ -361,31 +361,7 @@ def test_a_restore_has_the_newest_policy(protected):
     assert (new["settings"]["auth.password_min_length"], pending) == ("12", [])
 
 
-def test_retiring_backups_needs_a_second_administrator(protected):
-    cluster = protected.cluster
-    node = cluster.nodes[0]
-    cluster.apply_policy({"backup.claim_timeout": "2s"})
-    run(cluster, "backup", "create")
-    old = node.stored_cluster_id()
-    protected.end()
-    cluster.nodes = [node]
-    done = protected.restore()
-    assert done.returncode == 0, done.stderr
-    node.start()
-    cluster.wait_ready()
-    stored = listing(protected.target / old / "full")
-
-    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--retire", "--force", client="root").stderr
-    [action] = run(cluster, "pending", "list")
-    assert (action["kind"], action["clusters"]) == ("adoption", [old]) and action["left_ms"] > 6 * 86400000
-    assert "other than its requester" in error_of(cluster, "pending", "confirm", action["id"])
-    assert stored and listing(protected.target / old / "full") == stored
-    run(cluster, "pending", "confirm", action["id"], client="officer")
-    wait_for(lambda: not listing(protected.target / old), "the backups to be deleted")
-
-
-@pytest.mark.parametrize("backs_up_again", [False, True])
-def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrator(protected, backs_up_again):
+def test_discarding_a_remainder_needs_a_second_administrator(protected):
     cluster = protected.cluster
     node = cluster.nodes[0]
     point = run(cluster, "put", "person/1/allergy", "none")[0]["revision"]
@@ -403,17 +379,14 @@ def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrato
     def has_keys():
         return any(protected.target.glob(f"subjects/*/{old}-*"))
 
-    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--force", client="root").stderr
-    assert has_keys()
+    pending = discard(cluster, old)["pending_id"]
     [action] = run(cluster, "pending", "list")
-    if backs_up_again:  # as it appears at the target
-        for path in (protected.target / old / "full").iterdir():
-            os.utime(path, (time.time() + 1,) * 2)
-    run(cluster, "pending", "confirm", action["id"], client="officer")
-    if backs_up_again:
-        assert "writes that this cluster lacks" in error_of(cluster, "backup", "adopt") and has_keys()
-    else:
-        wait_for(lambda: not has_keys(), "the subject keys to be deleted")
+    assert (action["id"], action["kind"], action["cluster"]) == (pending, "discard", old) and action["left_ms"] > 6 * 86400000
+    assert "other than its requester" in error_of(cluster, "pending", "confirm", pending)
+    assert has_keys() and superseded(cluster, old)["remainder"] == "records"
+    run(cluster, "pending", "confirm", pending, client="officer")
+    wait_inherited(cluster, old)
+    assert not has_keys()
     assert listing(protected.target / old / "full")
 
 

@@ -17,13 +17,13 @@ def back_up_changes(cluster, targets=slice(None)):
     Site.back_up(cluster, targets)
 
 
-def hide(cluster, number):
-    run(cluster, f"erase person/{number}/ --reason request --yes")
+def hide(cluster, number, options=""):
+    run(cluster, f"erase person/{number}/ --reason request --yes {options}")
 
 
 def erase(cluster, number):
     """Destroys the subject's key. The erasure may then still wait for the wipe of an earlier cluster."""
-    hide(cluster, number)
+    hide(cluster, number, "--wait 0")
     run(cluster, f"erase person/{number}/ --confirm --reason checked --yes --wait 0", client="root", check=False)
     assert number not in hidden(cluster) + readable(cluster)
 

@@ -6,7 +6,7 @@ import shutil
 from harness.backup import recover as recovering
 from harness.backup.takeover import SERVED_SINCE, TAKEN_OVER_SINCE, accept_losses, losses, wait_announced
 from harness.cluster import wait_for
-from harness.runbook import Runbook, blocks
+from harness.runbook import Runbook
 
 
 def restore(deployment, first):
@@ -31,15 +31,10 @@ def recover(deployment, first):
         node.kill()
     old = first.data_dir.rename(first.dir / "old")
     recovering.backdate(old)
-    book = Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
-                   MASTER_KEY=first.master_key_path, TAKEOVER_KEY=deployment.key)
-    *recovery, adoption = blocks("lost-quorum")
-    for block in recovery:
-        book.run_block(block)
+    Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
+            MASTER_KEY=first.master_key_path, TAKEOVER_KEY=deployment.key).run()
     rejoin(deployment, first)
     shutil.rmtree(old)
-    if first.backup:
-        book.run_block(adoption)
 
 
 def rejoin(deployment, first):

@@ -11,6 +11,7 @@ JUST_STOPPED = "a file was changed in the last minute"
 SERVED_SINCE = "has served since"
 TAKEN_OVER_SINCE = "has taken over since"
 LATER_BACKUPS = "has later backups"
+OTHER_HISTORY = "has backups that are not known to be of the disks' history"
 UNREACHABLE_TARGET = "cannot be read: any later changes"
 UNREADABLE_BACKUPS = "that cannot be read: their changes"
 

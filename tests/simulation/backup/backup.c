@@ -3,10 +3,13 @@
  * Configures backups with intervals of seconds, and acts as their operator.
  */
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "storage/state/backup/backups.h"
+#include "proto/command.h"
+#include "storage/state/backup/remainder.h"
+#include "storage/state/policy/policy_state.h"
 #include "tests/simulation/world.h"
 
 #define POLL_MS   200
@@ -56,29 +59,24 @@ void backup_close(struct world *world)
     }
 }
 
-/* Runs `backup adopt --force`, which is needed if the predecessor was seen alive, or has backed up
- * lost writes. */
-static void adopt(struct member *leader, uint64_t cluster_id)
+/* Runs `backup discard`, which takes effect at once, because the grace period is 0 (world.c). */
+static void discard(struct member *leader, uint64_t cluster_id)
 {
-    Strongroom__BackupAdopt request = STRONGROOM__BACKUP_ADOPT__INIT;
-    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    request.cluster_id = &cluster_id;
-    request.forced = true;
-    request.n_cluster_id = 1;
-    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
-    change.adopt = &request;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
-    command.backup = &change;
+    uint8_t random[SR_POLICY_RANDOM_BYTES];
+    memset(random, 0x5a, sizeof(random));
+    Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(DISCARD, discard, cluster_id);
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
+    Strongroom__Command command = SR_COMMAND(POLICY, policy, &change);
     member_propose_own(leader, &command);
 }
 
-static void adopt_related(struct member *leader)
+/* A superseded cluster leaves a remainder if it has backed up writes that the takeover has lost. */
+static void discard_remainders(struct member *leader)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(leader->store);
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        if (catalog->related[i]->error[0] != 0 || !catalog->related[i]->adopted) {
-            adopt(leader, catalog->related[i]->cluster_id);
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (sr_backup_remainder(catalog, catalog->superseded[i]) != SR_REMAINDER_NONE) {
+            discard(leader, catalog->superseded[i]->cluster_id);
         }
     }
 }
@@ -102,7 +100,7 @@ void backup_step(struct world *world)
         restores_read(&world->members[at]);
     }
     if (world_chance(world, 3)) {
-        adopt_related(&world->members[at]);
+        discard_remainders(&world->members[at]);
     }
 }
 

@@ -73,7 +73,7 @@ static struct sr_subject_source successor_keys(struct world *world,
         sr_store_catalog(world->members[world_leader(world)].store);
     sr_fingerprint(catalog->public_key.data, fingerprint);
     return (struct sr_subject_source){
-        .signed_by = fingerprint, .may_be_stale = true, .drops_keyless = true};
+        .current_signer = fingerprint, .may_be_stale = true, .drops_keyless = true};
 }
 
 static int restore_and_compare(struct world *world, struct sr_target *target,

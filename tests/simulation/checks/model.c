@@ -328,7 +328,10 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
         model->revision +=
             command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
         return;
-    case STRONGROOM__COMMAND__OPERATION_POLICY: /* the initial one, and then its dictionary */
+    case STRONGROOM__COMMAND__OPERATION_POLICY: /* the initial one, its dictionary, or a discard */
+        if (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DISCARD) {
+            break;
+        }
         if (model->policy_revision == 0) {
             model->policy_revision = model->revision;
             model->policy_compacted = model->compacted;

@@ -98,6 +98,16 @@ void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus
     sr_core_info(member_of(consensus)->core, ret_info);
 }
 
+size_t sr_consensus_progress(const struct sr_consensus *consensus,
+                             struct sr_member_progress out[SR_MEMBERS_MAX], uint64_t *ret_age_ms)
+{
+    const struct member *member = member_of(consensus);
+    uint64_t at_ms = 0;
+    size_t count = member->alive ? sr_core_progress(member->core, out, &at_ms) : 0;
+    *ret_age_ms = member_clock_ns(member) / WORLD_MS - at_ms;
+    return count;
+}
+
 void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index)
 {
     struct member *member = member_of(consensus);

@@ -95,4 +95,15 @@ static inline Strongroom__Command *release_hold(const char *subject)
     return command;
 }
 
+static inline Strongroom__Command *policy_purge(const char *key)
+{
+    Strongroom__Command *command =
+        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE);
+    command->policy->purge = commands_alloc(sizeof(*command->policy->purge));
+    strongroom__v1__purge_request__init(command->policy->purge);
+    command->policy->purge->key = data_of(key);
+    command->policy->purge->reason = command->actor;
+    return command;
+}
+
 #endif

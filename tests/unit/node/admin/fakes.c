@@ -6,8 +6,11 @@
 
 #include <string.h>
 
+#include "node/backup/witnesses.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/mvcc/shares/shares.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -71,6 +74,40 @@ const Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
 {
     (void)store;
     return sr_shared_unpack(&strongroom__v1__policy_state__descriptor, sr_bytes_of(""));
+}
+
+const Strongroom__BackupCatalog *sr_store_catalog(struct sr_store *store)
+{
+    (void)store;
+    return sr_shared_unpack(&strongroom__backup_catalog__descriptor, sr_bytes_of(""));
+}
+
+void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store)
+{
+    (void)cache;
+    (void)store;
+}
+
+void sr_policy_cache_close(struct sr_policy_cache *cache)
+{
+    (void)cache;
+}
+
+uint64_t sr_store_control_index(const struct sr_store *store)
+{
+    (void)store;
+    return 800;
+}
+
+void sr_witnesses_collect(struct sr_store *store, const struct sr_config_backup *backup,
+                          const struct sr_member_progress *progress, size_t progress_count,
+                          struct sr_witnesses *ret)
+{
+    (void)store;
+    (void)backup;
+    (void)progress;
+    (void)progress_count;
+    *ret = (struct sr_witnesses){.list = {{.name = "far", .index = 700}}, .count = 1};
 }
 
 const Strongroom__Membership *sr_store_membership(struct sr_store *store)

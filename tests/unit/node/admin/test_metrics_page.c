@@ -316,6 +316,7 @@ static void test_member_progress(void **state)
     sr_gauge_set(&fake.snapshot_sender.sending, 1);
     sr_count(&fake.snapshot_receiver.received_bytes, 12);
     read_page();
+    expect("access_witnessed_index", "kind=\"target\",witness=\"far\"", 700);
     expect("member_lag_entries", "member=\"n2\",id=\"0000000000000002\",zone=\"b\"", 100);
     expect("member_caught_up", "member=\"n2\",id=\"0000000000000002\",zone=\"b\"", 1);
     expect("member_lag_entries", "member=\"n\\\"3\",id=\"0000000000000003\",zone=\"c\"", 200);

@@ -222,6 +222,43 @@ static void a_superseded_cluster_modifies_nothing(void **state)
     sr_target_close(guarded);
 }
 
+/* Announces the successor after the guard has admitted a manifest, and the target has stored it. */
+static int list_after_manifest(struct sr_target *self, const char *prefix, sr_target_each_cb each,
+                               void *arg, struct sr_err *err)
+{
+    struct objects objects = world_objects(superseded, SR_ARCHIVE_FULL);
+    if (objects.count == 4 && number == 1) { /* the archives and manifests of two backups */
+        announce_promotion(superseded, FIXTURE_CLUSTER);
+    }
+    sr_free(objects.names);
+    return intact->list(self, prefix, each, arg, err);
+}
+
+static void a_backup_that_a_takeover_may_have_missed_is_not_witnessed(void **state)
+{
+    struct world *world = superseded = *state;
+    add_standby(world);
+    write_keys(world, 1);
+    run_full_backup(world);
+    SR_SHARED const Strongroom__BackupCatalog *before = world_record(world);
+    assert_true(sr_backup_witnessed_index(before, "far") > 0);
+
+    struct sr_target *guarded = world->members[0].full.target;
+    intact = guarded->kind;
+    struct sr_target_kind faulty = *intact;
+    faulty.list = list_after_manifest;
+    guarded->kind = &faulty;
+    write_keys(world, 1);
+    atomic_store(&world->members[0].full.requested, true);
+    test_clock_advance(SECOND);
+    sr_backup_job_step(&world->members[0].full);
+    guarded->kind = intact;
+    SR_SHARED const Strongroom__BackupCatalog *after = world_record(world);
+    assert_int_equal(after->n_entry, 2);
+    assert_int_equal(sr_backup_witnessed_index(after, "far"),
+                     sr_backup_witnessed_index(before, "far"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -230,6 +267,7 @@ int main(void)
         TEST(a_retired_key_is_trusted_until_the_standbys_have_the_next),
         TEST(a_removed_member_cannot_stop_the_cluster),
         TEST(a_superseded_cluster_modifies_nothing),
+        TEST(a_backup_that_a_takeover_may_have_missed_is_not_witnessed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

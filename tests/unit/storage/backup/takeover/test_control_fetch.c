@@ -49,7 +49,9 @@ static int fetch(bool *ret_has_user)
                                        .signers = {signer},
                                        .keyrings = &keyring,
                                        .keyring_count = 1};
-    int status = sr_control_fetch(&source, &rows, &failure);
+    struct sr_fetched_backups fetched = {0};
+    int status = sr_control_fetch(&source, &rows, &fetched, &failure);
+    assert_true(status != SR_OK || fetched.digest_count > 0);
     sr_target_close(target);
 
     uint8_t id[SR_CONTROL_ID_BYTES];

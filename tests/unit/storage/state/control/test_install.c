@@ -180,15 +180,15 @@ static void only_a_real_change_is_stamped(void **state)
     applied(&own, grant_permission("care", READ, "a", "b"));
     applied(&own, place_hold("p/1/"));
     applied(&own, release_hold("p/1/"));
-    uint64_t changes = sr_store_control_changes(own.store);
+    uint64_t index = sr_store_control_index(own.store);
     applied(&own, grant_permission("care", READ, "a", "b"));
     applied(&own, policy_apply("ada", POLICY));
     applied(&own, policy_elapse(0));
     applied(&own, policy_elapse(10)); /* the release is still pending */
     put_record(&own, "p/1/a");
-    assert_int_equal(sr_store_control_changes(own.store), changes);
+    assert_int_equal(sr_store_control_index(own.store), index);
     applied(&own, policy_elapse(100)); /* removes the hold, and the action */
-    assert_int_equal(sr_store_control_changes(own.store), changes + 2);
+    assert_int_equal(sr_store_control_index(own.store), sr_store_applied_index(own.store));
 }
 
 static void the_row_of_an_erasure_does_not_name_the_person(void **state)
@@ -224,7 +224,7 @@ static void a_snapshot_has_the_rows_of_its_point(void **state)
     applied(&own, add_user("ann", "one"));
     stamp_many_erasures(&own);
     LIST expected = rows_of(&own);
-    uint64_t changes = sr_store_control_changes(own.store);
+    uint64_t index = sr_store_control_index(own.store);
     fixture_path(&own, "staged", dir);
     assert_int_equal(mkdir(dir, 0700), 0);
     struct sr_snapshot_writer_options options = {.dir = dir,
@@ -246,7 +246,7 @@ static void a_snapshot_has_the_rows_of_its_point(void **state)
     fixture_reopen(&own);
     LIST actual = rows_of(&own);
     assert_true(sr_bytes_equal(sr_buf_bytes(&actual), sr_buf_bytes(&expected)));
-    assert_int_equal(sr_store_control_changes(own.store), changes);
+    assert_int_equal(sr_store_control_index(own.store), index);
 }
 
 static uint64_t rows_in_backup_since(int64_t since)

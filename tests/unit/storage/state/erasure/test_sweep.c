@@ -87,22 +87,22 @@ static void test_a_put_that_races_with_a_sweep_keeps_its_key(void **state)
 /* Applies a sweep of row 0, while the target has full backups at the revisions @older and @newer,
  * and incremental ones after @pruned. Returns whether the row stays. */
 static bool stays(struct fixture *fixture, int64_t older, int64_t newer, int64_t pruned,
-                  uint64_t related_backups)
+                  uint64_t superseded_backups)
 {
     Strongroom__BackupCatalog catalog = STRONGROOM__BACKUP_CATALOG__INIT;
     Strongroom__BackupEntry entries[2] = {STRONGROOM__BACKUP_ENTRY__INIT,
                                           STRONGROOM__BACKUP_ENTRY__INIT};
     Strongroom__BackupChain chain = STRONGROOM__BACKUP_CHAIN__INIT;
-    Strongroom__BackupRelated related = STRONGROOM__BACKUP_RELATED__INIT;
+    Strongroom__SupersededBackups superseded = STRONGROOM__SUPERSEDED_BACKUPS__INIT;
     entries[0].revision = older;
     entries[1].revision = newer;
     chain.kind = SR_ARCHIVE_INCREMENTAL;
     chain.pruned_revision = pruned;
-    related.backups = related_backups;
+    superseded.backups = superseded_backups;
     catalog.entry = list_add(NULL, &catalog.n_entry, &entries[0]);
     catalog.entry = list_add(catalog.entry, &catalog.n_entry, &entries[1]);
     catalog.chain = list_add(NULL, &catalog.n_chain, &chain);
-    catalog.related = list_add(NULL, &catalog.n_related, &related);
+    catalog.superseded = list_add(NULL, &catalog.n_superseded, &superseded);
     SR_SHARED const void *shared = sr_shared_copy(&catalog.base);
     struct sr_system_record record = {.message = shared};
     struct sr_store *store = fixture->store;

@@ -24,17 +24,6 @@
 static struct sr_err failure;
 #define OK(call) fixture_ok(call, &failure)
 
-static Strongroom__Command *purge(const char *key)
-{
-    Strongroom__Command *command =
-        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE);
-    command->policy->purge = commands_alloc(sizeof(*command->policy->purge));
-    strongroom__v1__purge_request__init(command->policy->purge);
-    command->policy->purge->key = data_of(key);
-    command->policy->purge->reason = command->actor;
-    return command;
-}
-
 static void write_versions(struct fixture *fixture, const char *key, int count)
 {
     for (int i = 0; i < count; i++) {
@@ -175,7 +164,7 @@ static void random_step(struct model *model)
             revision > 0 && apply_both(model, compact(revision)) ? revision : model->compacted;
     } else if (kind < 52) {
         bool is_possible = !is_held && record->first < record->count;
-        assert_int_equal(apply_both(model, purge(record->key)), is_possible);
+        assert_int_equal(apply_both(model, policy_purge(record->key)), is_possible);
         record->is_purged[model->revision] |= is_possible;
         model->compacted = is_possible ? model->revision : model->compacted;
     } else if (kind < 55) {
@@ -327,7 +316,7 @@ static void a_hold_stops_what_is_pending_and_its_release_waits(void **state)
 {
     applied(*state, policy_init(WAITING PEOPLE));
     write_versions(*state, "p/1/a", 2);
-    applied(*state, purge("p/1/a"));
+    applied(*state, policy_purge("p/1/a"));
     applied(*state, hide("p/1/"));
     applied(*state, place_hold("p/1/"));
     apply_fails(*state, policy_decide("bob", 1, true), SR_API_SUBJECT_HELD);
@@ -340,14 +329,14 @@ static void a_hold_stops_what_is_pending_and_its_release_waits(void **state)
     apply_fails(*state, policy_decide("ada", 3, true), SR_API_SECOND_APPROVER);
     apply_fails(*state, hide("p/1/"), SR_API_SUBJECT_HELD);
     apply_fails(*state, destroy("p/1/"), SR_API_SUBJECT_HELD);
-    apply_fails(*state, purge("p/1/a"), SR_API_SUBJECT_HELD);
+    apply_fails(*state, policy_purge("p/1/a"), SR_API_SUBJECT_HELD);
     applied(*state, policy_decide("bob", 3, true));
 
     applied(*state, policy_apply("ada", WAITING RULE("p/*/", "7y")));
     applied(*state, policy_decide("bob", 4, false));
     applied(*state, policy_apply("ada", WAITING RULE("q/*/", "8y")));
     applied(*state, policy_decide("bob", 5, false));
-    applied(*state, purge("p/1/a"));
+    applied(*state, policy_purge("p/1/a"));
     compact_all(*state);
     assert_int_equal(history(*state, "p/1/a")->n_versions, 4); /* hiding and showing rewrite it */
     applied(*state, policy_elapse(0));
@@ -395,7 +384,7 @@ static void an_erasure_finds_the_copy_of_such_a_value_after_a_purge(void **state
     write_versions(*state, "p/1/a", 1);
     applied(*state, policy_apply("ada", AT_ONCE PEOPLE));
     applied(*state, encrypted(*state, copy));
-    applied(*state, purge("p/1/a"));
+    applied(*state, policy_purge("p/1/a"));
     write_versions(*state, "p/1/a", 2);
     compact_all(*state);
     applied(*state, erase("p/1/"));
@@ -407,7 +396,7 @@ static void a_purge_keeps_what_is_written_after_its_request(void **state)
     applied(*state, policy_init(WAITING PEOPLE));
     for (int i = 0; i < 2; i++) { /* the second request replaces the first */
         write_versions(*state, "p/1/a", 2);
-        applied(*state, purge("p/1/a"));
+        applied(*state, policy_purge("p/1/a"));
     }
     write_versions(*state, "p/1/a", 1);
     applied(*state, del(delete_request("p/1/a", "")));
@@ -519,7 +508,7 @@ static void a_purged_version_has_the_same_error_before_and_after_its_removal(voi
     applied(*state, policy_init(AT_ONCE PEOPLE));
     write_versions(*state, "p/1/a", 2);
     assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_NOT_A_BLOB);
-    applied(*state, purge("p/1/a"));
+    applied(*state, policy_purge("p/1/a"));
     assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_BLOB_NOT_FOUND);
     compact_all(*state);
     assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_BLOB_NOT_FOUND);

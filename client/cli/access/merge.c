@@ -1,0 +1,430 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom access merge` (decision 0205).
+ *
+ * A takeover that could not read a target lacks the changes of access that only this target has.
+ * The running cluster cannot decrypt those backups, so an operator with a recovery key merges them:
+ *
+ * 1. Wait until the target has all of the running cluster's control rows, and read them there.
+ * 2. Read the rows of each remainder, and translate the newer ones into calls (merge_changes.h).
+ * 3. Print the changes, and get the operator's consent to exactly that list.
+ * 4. Make the calls, record the merge, request the erasures, and wait for the witnesses.
+ *
+ * The merge is recorded only after every hold is placed, because that lets erasures continue. The
+ * remainder is read until it is discarded, so the command can be repeated after any failure.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "client/cli/access/merge_changes.h"
+#include "client/cli/access/witness.h"
+#include "client/cli/backup/source.h"
+#include "client/cli/util/consent.h"
+#include "client/cli/util/progress.h"
+#include "proto/auth.pb-c.h"
+#include "proto/backup_service.pb-c.h"
+#include "proto/erasure.pb-c.h"
+#include "storage/backup/takeover/control_fetch.h"
+#include "storage/state/backup/remainder.h"
+
+#define BACKUP_SERVICE   "/strongroom.v1.Backup/"
+#define SUBJECT_ID_BYTES (SR_CONTROL_ID_BYTES - 1)
+
+struct merge {
+    struct command_context *ctx;
+    struct sr_remote *remote;
+    Strongroom__V1__BackupStatusResponse *status; /* a copy, because the remote's arena is reset */
+    const Strongroom__V1__BackupTarget *target;   /* in status */
+    struct sr_target *backups;
+    struct sr_recovery_private *key;
+    struct remainder {
+        uint64_t cluster_id;
+        struct sr_fetched_backups fetched;
+    } remainders[SR_SUPERSEDED_MAX];
+    size_t remainder_count;
+    struct sr_buf own_rows, other_rows;
+    struct merge_changes changes;
+    size_t rejected; /* the changes that the server has rejected */
+};
+
+static void merge_close(struct merge *merge)
+{
+    merge_changes_close(&merge->changes);
+    sr_buf_wipe(&merge->own_rows); /* they have password hashes */
+    sr_buf_wipe(&merge->other_rows);
+    sr_target_close(merge->backups);
+    sr_recovery_private_free(merge->key);
+    sr_message_free(merge->status);
+}
+
+/* Unless noted, the functions below return an exit code, and print their own errors. */
+
+/* ---- Reading ---- */
+
+static int find_remainders(struct merge *merge, const char *url)
+{
+    Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
+    merge->status = sr_message_copy(
+        command_call(merge->ctx, BACKUP_SERVICE "Status", REMOTE_READ, &request.base,
+                     &strongroom__v1__backup_status_response__descriptor));
+    for (size_t i = 0; i < merge->status->n_targets; i++) {
+        if (sr_target_same_url(merge->status->targets[i]->url, url)) {
+            merge->target = merge->status->targets[i];
+        }
+    }
+    if (merge->target == NULL) {
+        return output_failure(merge->ctx->command, EXIT_FAILED,
+                              "`strongroom backup status` lists the targets",
+                              "--from %s: not a backup target of this cluster", url);
+    }
+    const Strongroom__BackupCatalog *catalog = merge->status->catalog;
+    for (size_t i = 0; catalog != NULL && i < catalog->n_superseded && i < SR_SUPERSEDED_MAX; i++) {
+        const Strongroom__SupersededBackups *backups = catalog->superseded[i];
+        if (strcmp(backups->target, merge->target->name) == 0 &&
+            sr_backup_remainder(catalog, backups) != SR_REMAINDER_NONE) {
+            merge->remainders[merge->remainder_count++].cluster_id = backups->cluster_id;
+        }
+    }
+    return EXIT_DONE;
+}
+
+static int open_target(struct merge *merge, struct source *source)
+{
+    struct sr_err err = {0};
+    source->flags.profile = NULL; /* here, --profile names the cluster */
+    if (sr_recovery_private_read(option_text(merge->ctx, "--recovery-key", ""), &merge->key,
+                                 &err) != SR_OK) {
+        return output_failure(merge->ctx->command, EXIT_FAILED,
+                              "specify the file of a private recovery key", "%s", err.text);
+    }
+    if (source_open_target(source, &merge->backups, &err) != SR_OK) {
+        return output_failure(merge->ctx->command, EXIT_FAILED, "check --from, and try again", "%s",
+                              err.text);
+    }
+    return EXIT_DONE;
+}
+
+/* Adds the rows of a cluster to the merged list @rows. A NULL @signer accepts any. Returns a
+ * status, and prints nothing. */
+static int fetch_rows(struct merge *merge, uint64_t cluster_id, const uint8_t *signer,
+                      struct sr_buf *rows, struct sr_fetched_backups *ret, struct sr_err *err)
+{
+    struct sr_archive_keyring keyring = {.recovery_private = merge->key};
+    struct sr_control_source source = {.targets = {&merge->backups, 1},
+                                       .cluster_id = cluster_id,
+                                       .signers = {signer},
+                                       .trusts_any_signer = signer == NULL,
+                                       .keyrings = &keyring,
+                                       .keyring_count = 1};
+    progress_show("reading the users, holds, and erasures of cluster %016" PRIx64, cluster_id);
+    SR_TRY(sr_control_fetch(&source, rows, ret, err));
+    sr_control_merge(rows);
+    return ret->digest_count > 0 ? SR_OK : sr_err_set(err, SR_NOT_FOUND, "the target has none");
+}
+
+/* Without its latest rows, the merge would undo later changes of the running cluster. */
+static int read_own_rows(struct merge *merge)
+{
+    int code = witness_await_target(merge->remote, merge->target->name);
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    ProtobufCBinaryData signer = merge->status->catalog->public_key;
+    struct sr_fetched_backups fetched = {0};
+    struct sr_err err = {0};
+    int status = signer.len == SR_SIGNING_BYTES
+                     ? fetch_rows(merge, merge->target->prefix_id, signer.data, &merge->own_rows,
+                                  &fetched, &err)
+                     : sr_err_set(&err, SR_NOT_FOUND, "it has no signing key yet");
+    return status == SR_OK
+               ? EXIT_DONE
+               : output_failure(
+                     merge->ctx->command, EXIT_FAILED,
+                     "use a key in backup.recovery_keys, and check `strongroom backup status`",
+                     "read the backups of the running cluster: %s", err.text);
+}
+
+static json_t *cluster_json(const char *type, uint64_t cluster_id)
+{
+    return json_pack("{ss so}", "type", type, "cluster_id",
+                     json_sprintf("%016" PRIx64, cluster_id));
+}
+
+static int read_remainders(struct merge *merge)
+{
+    for (size_t i = 0; i < merge->remainder_count; i++) {
+        struct remainder *remainder = &merge->remainders[i];
+        struct sr_err err = {0};
+        if (fetch_rows(merge, remainder->cluster_id, NULL, &merge->other_rows, &remainder->fetched,
+                       &err) != SR_OK) {
+            return output_failure(merge->ctx->command, EXIT_FAILED,
+                                  "try another recovery key, or give up these backups with "
+                                  "`strongroom backup discard`",
+                                  "read the backups of cluster %016" PRIx64 ": %s",
+                                  remainder->cluster_id, err.text);
+        }
+        json_t *json = cluster_json("source", remainder->cluster_id);
+        sr_json_set_text(json, "signed_by", remainder->fetched.fingerprint);
+        output_result(json, "Read the backups of cluster %016" PRIx64 ", signed by %s.\n",
+                      remainder->cluster_id, remainder->fetched.fingerprint);
+    }
+    return EXIT_DONE;
+}
+
+/* Adds the erasures of those of @count subjects, from @first on, that have records here. */
+static void resolve_erasures(struct merge *merge, size_t first, size_t count)
+{
+    SR_AUTO_PTR(sr_free) ProtobufCBinaryData *ids = sr_zalloc(count * sizeof(*ids));
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    Strongroom__V1__ResolveRequest request = STRONGROOM__V1__RESOLVE_REQUEST__INIT;
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = (ProtobufCBinaryData){SUBJECT_ID_BYTES, merge->changes.erased_ids.data +
+                                                             (first + i) * SUBJECT_ID_BYTES};
+    }
+    request.ids = ids;
+    request.n_ids = count;
+    do {
+        request.page_token = sr_binary_from(sr_buf_bytes(&token));
+        sr_arena_reset(&merge->remote->arena);
+        const Strongroom__V1__ResolveResponse *response =
+            command_call(merge->ctx, "/strongroom.v1.Erasure/Resolve", REMOTE_READ, &request.base,
+                         &strongroom__v1__resolve_response__descriptor);
+        for (size_t i = 0; i < response->n_subjects; i++) {
+            merge_changes_add_erasure(&merge->changes, sr_bytes_from(response->subjects[i]));
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, response->next_page_token.data, response->next_page_token.len);
+    } while (token.size > 0);
+}
+
+static int list_changes(struct merge *merge)
+{
+    struct sr_err err = {0};
+    if (merge_changes_list(&merge->changes, sr_buf_bytes(&merge->own_rows),
+                           sr_buf_bytes(&merge->other_rows), merge->remote->settings[SETTING_USER],
+                           &err) != SR_OK) {
+        return output_failure(
+            merge->ctx->command, EXIT_FAILED,
+            "use a later version, or give up these backups with `strongroom backup discard`", "%s",
+            err.text);
+    }
+    size_t count = merge->changes.erased_ids.size / SUBJECT_ID_BYTES;
+    for (size_t first = 0; first < count; first += SR_RESOLVE_IDS_MAX) {
+        size_t left = count - first;
+        progress_show("finding the erased subjects");
+        resolve_erasures(merge, first, left < SR_RESOLVE_IDS_MAX ? left : SR_RESOLVE_IDS_MAX);
+    }
+    return EXIT_DONE;
+}
+
+/* ---- Consent ---- */
+
+static const char *text_of_change(const struct merge_change *change)
+{
+    return (const char *)change->text.data;
+}
+
+static void print_change(const struct merge_change *change)
+{
+    struct sr_bytes name = change->row->author;
+    bool is_merged = change->phase != MERGE_LIST_ONLY;
+    char time[SR_RFC3339_CHARS];
+    SR_AUTO(sr_buf_close) struct sr_buf author = {0};
+    text_escape((struct strongroom_bytes){(const char *)name.data, name.size}, false, &author);
+    sr_buf_append_u8(&author, 0);
+    (void)sr_rfc3339_text(change->row->time_ms, time);
+
+    json_t *json = json_pack("{ss ss}", "type", is_merged ? "change" : "not_merged", "time", time);
+    sr_json_set_text(json, "text", text_of_change(change));
+    sr_json_set_text(json, "author", (const char *)author.data);
+    output_result(json, "  %-12s %s (%s%s%s)\n", is_merged ? "CHANGE" : "not merged",
+                  text_of_change(change), (const char *)author.data, name.size > 0 ? ", " : "",
+                  time);
+}
+
+static int get_consent(struct merge *merge)
+{
+    static const struct consent_wording wording = {
+        .action = "merge", .noun = "changes", .advice = "To make them, add"};
+    SR_AUTO(losses_close) struct losses list = {0};
+    const struct merge_change *change = NULL;
+    struct sr_err err = {0};
+    for (enum merge_phase phase = MERGE_PROTECT; phase <= MERGE_LIST_ONLY; phase++) {
+        for (size_t i = 0; (change = merge_changes_at(&merge->changes, i)) != NULL; i++) {
+            if (change->phase == phase) {
+                print_change(change);
+            }
+            if (change->phase == phase && phase != MERGE_LIST_ONLY) {
+                losses_add_unprinted(&list, text_of_change(change));
+            }
+        }
+    }
+    if (losses_get_consent_as(&list, &wording, option_text(merge->ctx, "--accept", NULL), &err) !=
+        SR_OK) {
+        return output_failure(
+            merge->ctx->command, EXIT_FAILED,
+            "review each change, because an attacker may have controlled that cluster", "%s",
+            err.text);
+    }
+    return EXIT_DONE;
+}
+
+/* ---- Changing ---- */
+
+static bool is_error(const struct sr_err *err, enum sr_api_error error)
+{
+    return strstr(err->text, sr_api_error_text(error)) != NULL;
+}
+
+/* Whether the call has failed only because its result is there already. */
+static bool is_done_already(const struct sr_err *err)
+{
+    static const enum sr_api_error errors[] = {
+        SR_API_USER_NOT_FOUND,         SR_API_ROLE_NOT_FOUND,     SR_API_ROLE_NOT_GRANTED,
+        SR_API_PERMISSION_NOT_GRANTED, SR_API_SUBJECT_NOT_HIDDEN, SR_API_SUBJECT_NOT_HELD,
+        SR_API_ACTION_NOT_PENDING};
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        if (is_error(err, errors[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only a failed hold or cancellation stops the merge. Otherwise, one change that the server always
+ * rejects, such as the deletion of root, would block all that follow it. */
+static int make_change(struct merge *merge, const struct merge_change *change)
+{
+    /* Every response starts with the header, and only those of Policy have more that matters. */
+    bool may_wait = strstr(change->method, ".Policy/") != NULL;
+    enum sr_grpc_code code = SR_GRPC_OK;
+    struct sr_err err = {0};
+    sr_arena_reset(&merge->remote->arena);
+    const void *response =
+        sr_remote_call(merge->remote, change->method, REMOTE_IDEMPOTENT, change->request,
+                       may_wait ? &strongroom__v1__policy_change_response__descriptor
+                                : &etcdserverpb__auth_enable_response__descriptor,
+                       &code, &err);
+    const Strongroom__V1__PolicyChangeResponse *policy = may_wait ? response : NULL;
+    if (policy != NULL && policy->pending_id != 0 && change->phase != MERGE_PROTECT) {
+        json_t *json =
+            json_pack("{ss sI}", "type", "pending", "id", (json_int_t)policy->pending_id);
+        sr_json_set_text(json, "text", text_of_change(change));
+        output_result(json, "Pending as action %" PRIu64 ": %s\n", policy->pending_id,
+                      text_of_change(change));
+    }
+    if (response != NULL || is_done_already(&err)) {
+        return EXIT_DONE;
+    }
+    if (change->phase == MERGE_PROTECT ||
+        (code != SR_GRPC_INVALID_ARGUMENT && code != SR_GRPC_FAILED_PRECONDITION)) {
+        (void)sr_err_prefix(&err, "%.200s", text_of_change(change));
+        return sr_remote_fail(merge->remote, &err);
+    }
+    output_warning("%.200s: %s", text_of_change(change), err.text);
+    merge->rejected += !is_error(&err, SR_API_SUBJECT_HELD); /* a hold takes precedence */
+    return EXIT_DONE;
+}
+
+static int make_changes(struct merge *merge, enum merge_phase first, enum merge_phase last)
+{
+    const struct merge_change *change = NULL;
+    int code = EXIT_DONE;
+    for (enum merge_phase phase = first; phase <= last; phase++) {
+        for (size_t i = 0;
+             code == EXIT_DONE && (change = merge_changes_at(&merge->changes, i)) != NULL; i++) {
+            code = change->phase == phase ? make_change(merge, change) : EXIT_DONE;
+        }
+    }
+    return code;
+}
+
+/* The digests are of the backups that were read, so one that was stored since stays unread. */
+static void record_merge(struct merge *merge, struct remainder *remainder)
+{
+    ProtobufCBinaryData digests[SR_NEWEST_BACKUPS_MAX];
+    Strongroom__BackupMerged merged = STRONGROOM__BACKUP_MERGED__INIT;
+    Strongroom__V1__BackupRecordMergeRequest request =
+        STRONGROOM__V1__BACKUP_RECORD_MERGE_REQUEST__INIT;
+    for (size_t i = 0; i < remainder->fetched.digest_count; i++) {
+        digests[i] = (ProtobufCBinaryData){SR_SHA256_BYTES, remainder->fetched.digests[i]};
+    }
+    merged.cluster_id = remainder->cluster_id;
+    merged.manifest_sha256 = digests;
+    merged.n_manifest_sha256 = remainder->fetched.digest_count;
+    request.merged = &merged;
+    command_call(merge->ctx, BACKUP_SERVICE "RecordMerge", REMOTE_IDEMPOTENT, &request.base,
+                 &strongroom__v1__backup_record_merge_response__descriptor);
+}
+
+static int carry_out(struct merge *merge)
+{
+    int code = make_changes(merge, MERGE_PROTECT, MERGE_CONFIGURE);
+    for (size_t i = 0; code == EXIT_DONE && i < merge->remainder_count; i++) {
+        record_merge(merge, &merge->remainders[i]);
+    }
+    code = code == EXIT_DONE ? make_changes(merge, MERGE_ERASE, MERGE_ERASE) : code;
+    code = code == EXIT_DONE ? witness_await(merge->remote) : code;
+    if (code == EXIT_DONE && merge->rejected > 0) {
+        return output_failure(
+            merge->ctx->command, EXIT_FAILED,
+            "remove the causes in the warnings, and repeat the command",
+            "the cluster has rejected %zu of the changes, and has made the others",
+            merge->rejected);
+    }
+    for (size_t i = 0; code == EXIT_DONE && i < merge->remainder_count; i++) {
+        uint64_t id = merge->remainders[i].cluster_id;
+        output_result(cluster_json("merged", id),
+                      "Merged the changes of access of cluster %016" PRIx64
+                      ". The records of its remainder stay until "
+                      "`strongroom backup discard %016" PRIx64 "`.\n",
+                      id, id);
+    }
+    return code;
+}
+
+/* ---- The command ---- */
+
+static int merge_access(struct command_context *ctx)
+{
+    SR_AUTO(merge_close) struct merge merge = {.ctx = ctx};
+    struct source source = {0};
+    if (source_parse(ctx, &source) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    merge.remote = command_remote(ctx);
+    int code = find_remainders(&merge, source.flags.url);
+    if (code == EXIT_DONE && merge.remainder_count == 0) {
+        output_result(
+            json_pack("{ss}", "type", "nothing"),
+            "There is nothing to merge: the cluster has found no remainder at target %s.\n",
+            merge.target->name);
+        return EXIT_DONE;
+    }
+    code = code == EXIT_DONE ? open_target(&merge, &source) : code;
+    code = code == EXIT_DONE ? read_own_rows(&merge) : code;
+    code = code == EXIT_DONE ? read_remainders(&merge) : code;
+    code = code == EXIT_DONE ? list_changes(&merge) : code;
+    code = code == EXIT_DONE ? get_consent(&merge) : code;
+    return code == EXIT_DONE ? carry_out(&merge) : code;
+}
+
+static const struct command_option merge_options[] = {
+    OPTION("--from URL", "the backup target that has the remainder", .is_required = true),
+    OPTION("--recovery-key FILE", "a private key that decrypts the backups of both clusters",
+           .is_required = true),
+    OPTION("--accept DIGEST", "make the changes that an earlier run has printed with this digest"),
+    {0}};
+
+const struct command access_merge_commands[] = {
+    COMMAND("access merge", "", merge_access,
+            "carry over the changes of access that a takeover has missed",
+            "Reads the backups of superseded clusters at a target, and repeats their later legal "
+            "holds, erasures, policy, and removals of access in the running cluster. A changed "
+            "password is replaced with a random one. Other changes, such as new users, are only "
+            "listed.\n"
+            "Erasures wait until this command or `strongroom backup discard` has run. It is safe "
+            "to repeat.",
+            merge_options, s3_options, REMOTE_OPTIONS),
+    {0}};

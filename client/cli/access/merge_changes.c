@@ -1,0 +1,630 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Compares each newer row with the own row that it would replace, and builds the call for it.
+ *
+ * 1. Rows with equal values are skipped, and both values of the others are unpacked.
+ * 2. The row's kind selects a translation, which adds a call, lists the row, or omits it.
+ *
+ * A tombstone has no name, so its call is built from the own row.
+ */
+#include "client/cli/access/merge_changes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hex.h"
+#include "client/cli/auth/auth.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/limits.h"
+#include "proto/pending_action.h"
+#include "storage/encryption/aead.h"
+#include "storage/state/control/values.h"
+
+#define POLICY_SERVICE  "/strongroom.v1.Policy/"
+#define ERASURE_SERVICE "/strongroom.v1.Erasure/"
+#define REASON          "merged from a superseded cluster"
+/* The highest auth.password_min_length, and a start that has all four classes of characters. */
+#define PASSWORD_CHARS 128
+#define PASSWORD_START "Xx7-"
+
+/* One row in which the clusters differ. At least one of the values is set. */
+struct difference {
+    struct merge_changes *changes;
+    struct sr_arena *arena;
+    const struct sr_control_row *row;
+    const Strongroom__ControlValue *own, *other; /* NULL: that cluster lacks the fact */
+    const Strongroom__ControlValue *named;       /* @other, or else @own */
+};
+
+/* ---- Rows ---- */
+
+static bool has_value(const struct sr_control_row *row)
+{
+    return row != NULL && row->value.size > 0;
+}
+
+static const struct sr_control_row *find_named(const struct sr_control_index *index,
+                                               Strongroom__ControlValue__KindCase kind,
+                                               struct sr_bytes name)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(kind, name, id);
+    return sr_control_index_find(index, id);
+}
+
+/* Returns the row of @kind that has the same name as @row. */
+static const struct sr_control_row *find_sibling(const struct sr_control_index *index,
+                                                 Strongroom__ControlValue__KindCase kind,
+                                                 const struct sr_control_row *row)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    memcpy(id, row->id, sizeof(id));
+    id[0] = (uint8_t)kind;
+    return sr_control_index_find(index, id);
+}
+
+/* NULL if @row has no value. An invalid one is reported when its own row is translated. */
+static const Strongroom__ControlValue *value_of(const struct difference *difference,
+                                                const struct sr_control_row *row)
+{
+    Strongroom__ControlValue *value = NULL;
+    if (has_value(row)) {
+        (void)sr_control_value_unpack(row, difference->arena, &value, &(struct sr_err){0});
+    }
+    return value;
+}
+
+/* Returns the own pending action that has the same object as @action, or NULL. */
+static const Strongroom__V1__PendingAction *own_action(const struct difference *difference,
+                                                       const Strongroom__V1__PendingAction *action)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+    sr_action_append_object(action, &name);
+    const Strongroom__ControlValue *value =
+        value_of(difference, find_named(&difference->changes->own, SR_CONTROL_KIND(PENDING),
+                                        sr_buf_bytes(&name)));
+    return value != NULL ? value->pending : NULL;
+}
+
+/* @value is a user or a role. */
+static const Strongroom__ControlPrincipal *principal_of(const Strongroom__ControlValue *value)
+{
+    return value->kind_case == SR_CONTROL_KIND(USER) ? value->user->user : value->role;
+}
+
+static bool is_principal(const Strongroom__ControlValue *value,
+                         const Strongroom__ControlPrincipal *principal)
+{
+    return value != NULL && principal_of(value)->created_revision == principal->created_revision;
+}
+
+/* Whether the running cluster has exactly this user or role, and the merge does not delete it. */
+static bool stays(const struct difference *difference, Strongroom__ControlValue__KindCase kind,
+                  const Strongroom__ControlPrincipal *principal)
+{
+    struct sr_bytes name = sr_bytes_of(principal->name);
+    const struct sr_control_row *own = find_named(&difference->changes->own, kind, name);
+    const struct sr_control_row *newer = find_named(&difference->changes->newer, kind, name);
+    return is_principal(value_of(difference, own), principal) &&
+           (newer == NULL || is_principal(value_of(difference, newer), principal));
+}
+
+/* ---- Texts ---- */
+
+static void append_name(struct sr_buf *text, const char *label, struct sr_bytes name)
+{
+    sr_buf_append_text(text, label);
+    text_escape((struct strongroom_bytes){(const char *)name.data, name.size}, false, text);
+}
+
+static void append_range(struct sr_buf *text, const Strongroom__ControlPrincipal *role,
+                         const Authpb__Permission *range)
+{
+    const char *kind = auth_kind_of_range(range);
+    append_name(text, " of role ", sr_bytes_of(role->name));
+    append_name(text, " on ", sr_bytes_from(range->key));
+    if (strcmp(kind, "end") == 0) {
+        append_name(text, " up to ", sr_bytes_from(range->range_end));
+    } else {
+        append_name(text, " (", sr_bytes_of(kind));
+        sr_buf_append_text(text, ")");
+    }
+}
+
+static void append_id(struct sr_buf *text, const char *label, uint64_t id)
+{
+    char digits[2 * sizeof(id) + 1];
+    (void)snprintf(digits, sizeof(digits), "%016" PRIx64, id);
+    append_name(text, label, sr_bytes_of(digits));
+}
+
+static void describe_action(const Strongroom__V1__PendingAction *action, struct sr_buf *text)
+{
+    append_name(text, "pending action to ", sr_bytes_of(sr_action_kind_of(action).effect));
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(DISCARD):
+        append_id(text, ": ", action->discard->cluster_id);
+        break;
+    case SR_ACTION_KIND(DROP_INDEX):
+        append_name(text, ": ", sr_bytes_of(action->drop_index));
+        break;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+        append_name(text, ": ", sr_bytes_from(action->release_hold->subject));
+        break;
+    case SR_ACTION_KIND(PURGE):
+        append_name(text, ": ", sr_bytes_from(action->purge->key));
+        break;
+    default:
+        break;
+    }
+}
+
+static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
+{
+    switch (value->kind_case) {
+    case SR_CONTROL_KIND(USER):
+        append_name(text, "user ", sr_bytes_of(value->user->user->name));
+        break;
+    case SR_CONTROL_KIND(PASSWORD):
+        append_name(text, "password of user ", sr_bytes_of(value->password->user->name));
+        break;
+    case SR_CONTROL_KIND(GRANT):
+        append_name(text, "role ", sr_bytes_of(value->grant->role->name));
+        append_name(text, " of user ", sr_bytes_of(value->grant->user->name));
+        break;
+    case SR_CONTROL_KIND(ROLE):
+        append_name(text, "role ", sr_bytes_of(value->role->name));
+        break;
+    case SR_CONTROL_KIND(PERMISSION):
+        append_name(text, "permission ",
+                    sr_bytes_of(auth_access_name(value->permission->permission)));
+        append_range(text, value->permission->role, value->permission->permission);
+        break;
+    case SR_CONTROL_KIND(RULE):
+        append_name(text, "rule ", sr_bytes_of(auth_rule_name(value->rule->rule)));
+        append_range(text, value->rule->role,
+                     &(Authpb__Permission){.key = value->rule->rule->key,
+                                           .range_end = value->rule->rule->range_end});
+        break;
+    case SR_CONTROL_KIND(HOLD):
+        append_name(text, "hold on ", sr_bytes_from(value->hold->subject));
+        break;
+    case SR_CONTROL_KIND(REVOCATION):
+        append_id(text, "certificate revocation ", value->revocation);
+        break;
+    case SR_CONTROL_KIND(PENDING):
+        describe_action(value->pending, text);
+        break;
+    case SR_CONTROL_KIND(INDEX):
+        append_name(text, "index ", sr_bytes_of(value->index->name));
+        break;
+    case SR_CONTROL_KIND(HIDDEN):
+        append_name(text, "erasure of ", sr_bytes_from(value->hidden->request->subject));
+        break;
+    default:
+        sr_buf_append_text(text, value->kind_case == SR_CONTROL_KIND(POLICY) ? "policy"
+                                                                             : "authentication");
+        break;
+    }
+}
+
+/* ---- Changes ---- */
+
+/* Adds a change whose text is @verb and the row's name. Returns that text, which the caller may
+ * extend until the next change is added. */
+static struct sr_buf *add(const struct difference *difference, enum merge_phase phase,
+                          const char *verb, const char *method, const ProtobufCMessage *request)
+{
+    struct merge_change *change =
+        (void *)sr_buf_extend(&difference->changes->list, sizeof(*change));
+    *change = (struct merge_change){.phase = phase,
+                                    .method = method,
+                                    .request = request != NULL ? sr_message_copy(request) : NULL,
+                                    .row = difference->row};
+    sr_buf_append_text(&change->text, verb);
+    sr_buf_append_text(&change->text, " ");
+    describe(difference->named, &change->text);
+    return &change->text;
+}
+
+static void list_only(const struct difference *difference)
+{
+    const char *verb = difference->own == NULL     ? "new"
+                       : difference->other == NULL ? "removed"
+                                                   : "changed";
+    add(difference, MERGE_LIST_ONLY, verb, NULL, NULL);
+}
+
+/* ---- Users and roles ---- */
+
+static void merge_authentication(const struct difference *difference)
+{
+    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    if (difference->own == NULL) {
+        add(difference, MERGE_CONFIGURE, "enable", AUTH_SERVICE "AuthEnable", &request.base);
+    } else {
+        list_only(difference);
+    }
+}
+
+/* One that was created again has been deleted first, and the own one is still the deleted one. */
+static void merge_principal(const struct difference *difference)
+{
+    Etcdserverpb__AuthUserDeleteRequest user = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    Etcdserverpb__AuthRoleDeleteRequest role = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    user.name = role.role = principal_of(difference->named)->name;
+    if (difference->own == NULL || is_principal(difference->other, principal_of(difference->own))) {
+        list_only(difference);
+        return;
+    }
+    if (difference->own->kind_case == SR_CONTROL_KIND(USER)) {
+        add(difference, MERGE_RESTRICT, "delete", AUTH_SERVICE "UserDelete", &user.base);
+    } else {
+        add(difference, MERGE_RESTRICT, "delete", AUTH_SERVICE "RoleDelete", &role.base);
+    }
+    if (difference->other != NULL) {
+        add(difference, MERGE_LIST_ONLY, "new", NULL, NULL);
+    }
+}
+
+/* The old password may have leaked, and an attacker may have chosen the new one. So neither works
+ * afterward. The caller's own stays, because its remaining calls would fail. */
+static void merge_password(const struct difference *difference)
+{
+    const Strongroom__ControlPrincipal *user = difference->named->password->user;
+    const char *caller = difference->changes->caller;
+    if (!stays(difference, SR_CONTROL_KIND(USER), user)) {
+        return; /* the user's own row is listed */
+    }
+    if (difference->own == NULL || (caller != NULL && strcmp(caller, user->name) == 0)) {
+        list_only(difference);
+        return;
+    }
+    char password[PASSWORD_CHARS + 1] = PASSWORD_START;
+    uint8_t random[(PASSWORD_CHARS - (sizeof(PASSWORD_START) - 1)) / 2];
+    sr_random_bytes(random, sizeof(random));
+    (void)sr_hex(random, sizeof(random), password + strlen(PASSWORD_START));
+    Etcdserverpb__AuthUserChangePasswordRequest request =
+        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    request.name = user->name;
+    request.password = password;
+    sr_buf_append_text(add(difference, MERGE_RESTRICT, "replace", AUTH_SERVICE "UserChangePassword",
+                           &request.base),
+                       " with a random one");
+}
+
+static void merge_grant(const struct difference *difference)
+{
+    const Strongroom__ControlGrant *grant = difference->named->grant;
+    Etcdserverpb__AuthUserRevokeRoleRequest request =
+        ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
+    request.name = grant->user->name;
+    request.role = grant->role->name;
+    if (difference->other != NULL) {
+        list_only(difference);
+    } else if (stays(difference, SR_CONTROL_KIND(USER), grant->user)) {
+        add(difference, MERGE_RESTRICT, "revoke", AUTH_SERVICE "UserRevokeRole", &request.base);
+    }
+}
+
+/* Leaves only the access that both clusters grant. */
+static void merge_permission(const struct difference *difference)
+{
+    Authpb__Permission *other =
+        difference->other != NULL ? difference->other->permission->permission : NULL;
+    const Strongroom__ControlPermission *own =
+        difference->own != NULL ? difference->own->permission : NULL;
+    if (own == NULL || !stays(difference, SR_CONTROL_KIND(ROLE), own->role) ||
+        (other != NULL && (other->permtype == own->permission->permtype ||
+                           other->permtype == AUTHPB__PERMISSION__TYPE__READWRITE))) {
+        if (other != NULL) {
+            list_only(difference);
+        }
+    } else if (other != NULL && own->permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE) {
+        Etcdserverpb__AuthRoleGrantPermissionRequest request =
+            ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+        request.name = own->role->name;
+        request.perm = other;
+        add(difference, MERGE_RESTRICT, "narrow to", AUTH_SERVICE "RoleGrantPermission",
+            &request.base);
+    } else {
+        Etcdserverpb__AuthRoleRevokePermissionRequest request =
+            ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
+        struct difference revoked = *difference;
+        revoked.named = difference->own;
+        request.role = own->role->name;
+        request.key = own->permission->key;
+        request.range_end = own->permission->range_end;
+        add(&revoked, MERGE_RESTRICT, "revoke", AUTH_SERVICE "RoleRevokePermission", &request.base);
+        if (other != NULL) {
+            add(difference, MERGE_LIST_ONLY, "new", NULL, NULL);
+        }
+    }
+}
+
+static void merge_rule(const struct difference *difference)
+{
+    const Strongroom__ControlRule *rule = difference->named->rule;
+    Strongroom__V1__RoleChangeRuleRequest request = STRONGROOM__V1__ROLE_CHANGE_RULE_REQUEST__INIT;
+    request.role = rule->role->name;
+    request.rule = rule->rule;
+    request.revoke = difference->other == NULL;
+    bool has_role = stays(difference, SR_CONTROL_KIND(ROLE), rule->role);
+    bool narrows =
+        rule->rule->kind == (request.revoke ? STRONGROOM__V1__RULE__KIND__ERASE
+                                            : STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION);
+    if (has_role && narrows) {
+        add(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",
+            "/strongroom.v1.Auth/RoleChangeRule", &request.base);
+    } else if (has_role || !request.revoke) {
+        list_only(difference);
+    }
+}
+
+/* ---- The policy ---- */
+
+static Strongroom__V1__PolicyApplyRequest settings_of(const Strongroom__ControlValue *value)
+{
+    Strongroom__V1__PolicyApplyRequest request = STRONGROOM__V1__POLICY_APPLY_REQUEST__INIT;
+    if (value != NULL) {
+        request.settings = value->policy->settings;
+        request.n_settings = value->policy->n_settings;
+    }
+    return request;
+}
+
+/* Appends each setting of @from that @other lacks, after @label. */
+static void append_missing(const Strongroom__V1__PolicyApplyRequest *from,
+                           const Strongroom__V1__PolicyApplyRequest *other, const char *label,
+                           struct sr_buf *text)
+{
+    for (size_t i = 0; i < from->n_settings; i++) {
+        const Strongroom__V1__PolicySetting *setting = from->settings[i];
+        bool is_found = false;
+        for (size_t k = 0; !is_found && k < other->n_settings; k++) {
+            is_found = strcmp(other->settings[k]->path, setting->path) == 0 &&
+                       strcmp(other->settings[k]->value, setting->value) == 0;
+        }
+        if (!is_found) {
+            append_name(text, label, sr_bytes_of(setting->path));
+            append_name(text, "=", sr_bytes_of(setting->value));
+        }
+    }
+}
+
+static bool are_same_settings(const Strongroom__V1__PolicyApplyRequest *a,
+                              const Strongroom__V1__PolicyApplyRequest *b)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf missing = {0};
+    append_missing(a, b, "", &missing);
+    append_missing(b, a, "", &missing);
+    return missing.size == 0;
+}
+
+/* The text has the settings that differ, so that the consent is to exactly this policy. */
+static void merge_policy(const struct difference *difference)
+{
+    Strongroom__V1__PolicyApplyRequest own = settings_of(difference->own);
+    Strongroom__V1__PolicyApplyRequest request = settings_of(difference->other);
+    Strongroom__V1__PendingAction action = SR_ACTION(POLICY, policy, &request);
+    const Strongroom__V1__PendingAction *pending = own_action(difference, &action);
+    if (difference->other == NULL) {
+        list_only(difference);
+    } else if (!are_same_settings(&own, &request) &&
+               (pending == NULL || !are_same_settings(pending->policy, &request))) {
+        struct sr_buf *text =
+            add(difference, MERGE_CONFIGURE, "apply", POLICY_SERVICE "Apply", &request.base);
+        append_missing(&own, &request, " -", text);
+        append_missing(&request, &own, " +", text);
+    }
+}
+
+static void merge_hold(const struct difference *difference)
+{
+    Strongroom__V1__HoldRequest request = STRONGROOM__V1__HOLD_REQUEST__INIT;
+    Strongroom__V1__PendingAction release = SR_ACTION(RELEASE_HOLD, release_hold, &request);
+    request.subject = difference->named->hold->subject;
+    request.reason = sr_unconst(REASON);
+    if (difference->own == NULL) {
+        char *reason = difference->other->hold->reason;
+        request.reason = reason[0] != 0 ? reason : request.reason;
+        add(difference, MERGE_PROTECT, "place", POLICY_SERVICE "Hold", &request.base);
+    } else if (difference->other == NULL && own_action(difference, &release) == NULL) {
+        add(difference, MERGE_RESTRICT, "release", POLICY_SERVICE "ReleaseHold", &request.base);
+    }
+}
+
+/* Whether the other cluster has carried out the own @action. That leaves a tombstone too. */
+static bool was_carried_out(const struct difference *difference,
+                            const Strongroom__V1__PendingAction *action)
+{
+    const struct sr_control_index *newer = &difference->changes->newer;
+    if (action->kind_case == SR_ACTION_KIND(POLICY)) {
+        Strongroom__V1__PolicyApplyRequest applied = settings_of(
+            value_of(difference, find_named(newer, SR_CONTROL_KIND(POLICY), sr_bytes_of(""))));
+        return are_same_settings(action->policy, &applied);
+    }
+    if (action->kind_case == SR_ACTION_KIND(RELEASE_HOLD)) {
+        const struct sr_control_row *hold =
+            find_named(newer, SR_CONTROL_KIND(HOLD), sr_bytes_from(action->release_hold->subject));
+        return hold != NULL && !has_value(hold);
+    }
+    return false;
+}
+
+/* No row shows whether a purge was canceled or carried out, so the operator decides. */
+static void merge_pending(const struct difference *difference)
+{
+    const Strongroom__V1__PendingAction *action = difference->named->pending;
+    Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
+    request.id = action->id;
+    request.reason = sr_unconst(REASON);
+    if (difference->other != NULL || action->kind_case == SR_ACTION_KIND(PURGE)) {
+        list_only(difference);
+    } else if (!was_carried_out(difference, action)) {
+        add(difference, MERGE_PROTECT, "cancel", POLICY_SERVICE "Cancel", &request.base);
+    }
+}
+
+/* ---- Erasures ---- */
+
+/* The end of a grace period leaves a tombstone too. A cancellation would then undo an erasure. */
+static void merge_hidden(const struct difference *difference)
+{
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = difference->named->hidden->request->subject;
+    request.reason = sr_unconst(REASON);
+    if (difference->own == NULL) {
+        add(difference, MERGE_ERASE, "request", ERASURE_SERVICE "Erase", &request.base);
+    } else if (difference->other == NULL &&
+               find_sibling(&difference->changes->newer, SR_CONTROL_KIND(ERASURE),
+                            difference->row) == NULL) {
+        add(difference, MERGE_PROTECT, "cancel", ERASURE_SERVICE "Cancel", &request.base);
+    }
+}
+
+/* The own row of a merged erasure is a `hidden` one. Without the comparison of stamps, a repeated
+ * merge would request an erasure again that an administrator has canceled since. */
+static void note_erasure(struct merge_changes *changes, const struct sr_control_row *row)
+{
+    const struct sr_control_row *own = find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
+    bool is_decided =
+        has_value(own) || (own != NULL && sr_control_stamp_compare(own->stamp, row->stamp) > 0);
+    if (has_value(row) && !is_decided &&
+        !has_value(find_sibling(&changes->newer, SR_CONTROL_KIND(HIDDEN), row))) {
+        sr_buf_append(&changes->erased_ids, row->id + 1, SR_CONTROL_ID_BYTES - 1);
+    }
+}
+
+static void terminate_texts(struct merge_changes *changes, size_t from_bytes)
+{
+    struct merge_change *list = (void *)changes->list.data;
+    for (size_t i = from_bytes / sizeof(*list); i < changes->list.size / sizeof(*list); i++) {
+        sr_buf_append_u8(&list[i].text, 0);
+    }
+}
+
+void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject)
+{
+    Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
+    Strongroom__ControlHidden hidden = STRONGROOM__CONTROL_HIDDEN__INIT;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &hidden);
+    request.subject = sr_binary_from(subject);
+    hidden.request = &request;
+    struct difference difference = {
+        .changes = changes,
+        .row = find_named(&changes->newer, SR_CONTROL_KIND(ERASURE), subject),
+        .other = &value,
+        .named = &value};
+    size_t before = changes->list.size;
+    if (difference.row != NULL) {
+        merge_hidden(&difference);
+    }
+    terminate_texts(changes, before);
+}
+
+/* ---- All rows ---- */
+
+static void translate(const struct difference *difference)
+{
+    switch (difference->named->kind_case) {
+    case SR_CONTROL_KIND(AUTHENTICATION):
+        merge_authentication(difference);
+        break;
+    case SR_CONTROL_KIND(USER):
+    case SR_CONTROL_KIND(ROLE):
+        merge_principal(difference);
+        break;
+    case SR_CONTROL_KIND(PASSWORD):
+        merge_password(difference);
+        break;
+    case SR_CONTROL_KIND(GRANT):
+        merge_grant(difference);
+        break;
+    case SR_CONTROL_KIND(PERMISSION):
+        merge_permission(difference);
+        break;
+    case SR_CONTROL_KIND(RULE):
+        merge_rule(difference);
+        break;
+    case SR_CONTROL_KIND(POLICY):
+        merge_policy(difference);
+        break;
+    case SR_CONTROL_KIND(HOLD):
+        merge_hold(difference);
+        break;
+    case SR_CONTROL_KIND(PENDING):
+        merge_pending(difference);
+        break;
+    case SR_CONTROL_KIND(HIDDEN):
+        merge_hidden(difference);
+        break;
+    default:
+        list_only(difference);
+        break;
+    }
+}
+
+static int compare_row(struct merge_changes *changes, const struct sr_control_row *row,
+                       struct sr_err *err)
+{
+    const struct sr_control_row *own = sr_control_index_find(&changes->own, row->id);
+    if (row->id[0] == SR_CONTROL_KIND(ERASURE)) { /* two erasures of a subject have equal values */
+        note_erasure(changes, row);
+        return SR_OK;
+    }
+    if (has_value(own) ? sr_bytes_equal(own->value, row->value) : !has_value(row)) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *own_value = NULL, *other_value = NULL;
+    if (has_value(own)) {
+        SR_TRY(sr_control_value_unpack(own, &arena, &own_value, err));
+    }
+    if (has_value(row)) {
+        SR_TRY(sr_control_value_unpack(row, &arena, &other_value, err));
+    }
+    translate(&(struct difference){.changes = changes,
+                                   .arena = &arena,
+                                   .row = row,
+                                   .own = own_value,
+                                   .other = other_value,
+                                   .named = other_value != NULL ? other_value : own_value});
+    return SR_OK;
+}
+
+int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struct sr_bytes other,
+                       const char *caller, struct sr_err *err)
+{
+    sr_control_newer(own, other, &changes->newer_rows);
+    changes->caller = caller;
+    changes->own = sr_control_index_of(own);
+    changes->newer = sr_control_index_of(sr_buf_bytes(&changes->newer_rows));
+    for (size_t i = 0; i < changes->newer.count; i++) {
+        SR_TRY(compare_row(changes, &changes->newer.rows[i], err));
+    }
+    terminate_texts(changes, 0);
+    return SR_OK;
+}
+
+const struct merge_change *merge_changes_at(const struct merge_changes *changes, size_t index)
+{
+    const struct merge_change *list = (const void *)changes->list.data;
+    return index < changes->list.size / sizeof(*list) ? &list[index] : NULL;
+}
+
+void merge_changes_close(struct merge_changes *changes)
+{
+    struct merge_change *list = (void *)changes->list.data;
+    for (size_t i = 0; i < changes->list.size / sizeof(*list); i++) {
+        sr_message_free(list[i].request);
+        sr_buf_close(&list[i].text);
+    }
+    sr_control_index_close(&changes->own);
+    sr_control_index_close(&changes->newer);
+    sr_buf_close(&changes->list);
+    sr_buf_close(&changes->erased_ids);
+    sr_buf_wipe(&changes->newer_rows);
+}

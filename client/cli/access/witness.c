@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Polls Backup.Witnesses. The first response gives the log index to wait for, so that later changes
+ * by others cannot prolong the wait. Also implements `strongroom access wait`.
+ */
+#include "client/cli/access/witness.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "client/cli/util/progress.h"
+#include "proto/backup_service.pb-c.h"
+
+#define POLL_MS 50
+/* Longer than the default backup.claim_timeout, after which a member replaces one that has failed.
+ */
+#define DEFAULT_TIMEOUT_MS 45000
+/* A change makes a failing target try again at once, so an old failure ends within this time. */
+#define FAILING_MS 3000
+
+struct wait {
+    struct sr_remote *remote;
+    const char *target; /* the only witness to wait for; NULL: all */
+    uint64_t timeout_ms;
+    bool is_explicit;    /* `access wait`: nothing was changed, and failures do not end it */
+    uint64_t index;      /* 0: not known yet */
+    uint64_t healthy_ms; /* when no witness that lacks the index was last failing */
+};
+
+/* Returns a witness that lacks the index, preferably a failing one, or NULL. */
+static const Strongroom__V1__Witness *
+find_lacking(const struct wait *wait, const Strongroom__V1__BackupWitnessesResponse *response)
+{
+    const Strongroom__V1__Witness *lacking = NULL;
+    for (size_t i = 0; i < response->n_witnesses; i++) {
+        const Strongroom__V1__Witness *witness = response->witnesses[i];
+        bool counts = wait->target == NULL ||
+                      (!witness->is_region && strcmp(witness->name, wait->target) == 0);
+        if (counts && witness->index < wait->index && (lacking == NULL || witness->is_failing)) {
+            lacking = witness;
+        }
+    }
+    return lacking;
+}
+
+/* SR_AGAIN: poll again. Any other error is final. */
+static int poll_once(struct wait *wait, struct sr_err *err)
+{
+    Strongroom__V1__BackupWitnessesRequest request = STRONGROOM__V1__BACKUP_WITNESSES_REQUEST__INIT;
+    enum sr_grpc_code code = SR_GRPC_OK;
+    sr_arena_reset(&wait->remote->arena);
+    const Strongroom__V1__BackupWitnessesResponse *response = (const void *)sr_remote_call(
+        wait->remote, "/strongroom.v1.Backup/Witnesses", REMOTE_READ, &request.base,
+        &strongroom__v1__backup_witnesses_response__descriptor, &code, err);
+    if (code == SR_GRPC_UNIMPLEMENTED) {
+        return SR_OK; /* etcd */
+    }
+    if (response == NULL) {
+        if (!wait->is_explicit) {
+            (void)sr_err_prefix(err, "this is in effect, but not known to be witnessed");
+        }
+        bool is_denied = code == SR_GRPC_UNAUTHENTICATED || code == SR_GRPC_PERMISSION_DENIED;
+        return is_denied ? SR_REJECTED : SR_AGAIN;
+    }
+    wait->index = wait->index != 0 ? wait->index : response->index;
+    const Strongroom__V1__Witness *lacking = find_lacking(wait, response);
+    if (lacking == NULL) {
+        return SR_OK;
+    }
+    const char *kind = lacking->is_region ? "region" : "target";
+    progress_show("waiting for the %s %s", kind, lacking->name);
+    if (!lacking->is_failing || wait->is_explicit) {
+        wait->healthy_ms = sr_clock_monotonic_ms();
+    }
+    return sr_err_set(err, SR_AGAIN,
+                      "this is in effect, but not yet at the %s %s: a takeover could undo it", kind,
+                      lacking->name);
+}
+
+static bool run_wait(struct wait wait, struct sr_err *err)
+{
+    uint64_t started_ms = wait.healthy_ms = sr_clock_monotonic_ms();
+    (void)fflush(stdout); /* the result is true already */
+    int status = poll_once(&wait, err);
+    while (status == SR_AGAIN && sr_clock_monotonic_ms() - started_ms < wait.timeout_ms) {
+        /* A call that fails, as during an election, shows nothing about a witness. */
+        if (wait.remote->code != STRONGROOM_OK) {
+            wait.healthy_ms = sr_clock_monotonic_ms();
+        } else if (sr_clock_monotonic_ms() - wait.healthy_ms >= FAILING_MS) {
+            break;
+        }
+        (void)sr_clock_sleep(POLL_MS, NULL);
+        status = poll_once(&wait, err);
+    }
+    progress_clear();
+    if (status == SR_REJECTED) { /* the change has ended the caller's own session */
+        output_warning("%s", err->text);
+    }
+    return status == SR_OK || status == SR_REJECTED;
+}
+
+bool witness_wait(struct sr_remote *remote, uint64_t timeout_ms, struct sr_err *err)
+{
+    return run_wait((struct wait){.remote = remote, .timeout_ms = timeout_ms}, err);
+}
+
+int witness_fail(const struct sr_remote *remote, const struct sr_err *err)
+{
+    return output_failure(remote->command, EXIT_UNKNOWN,
+                          "`strongroom status` shows the cause, and `strongroom access wait` "
+                          "continues to wait",
+                          "%s", err->text);
+}
+
+int witness_await_target(struct sr_remote *remote, const char *name)
+{
+    struct sr_err err = {0};
+    struct wait wait = {.remote = remote,
+                        .target = name,
+                        .timeout_ms =
+                            remote->has_default_timeout ? DEFAULT_TIMEOUT_MS : remote->timeout_ms};
+    return run_wait(wait, &err) ? EXIT_DONE : witness_fail(remote, &err);
+}
+
+int witness_await(struct sr_remote *remote)
+{
+    return witness_await_target(remote, NULL);
+}
+
+/* ---- access wait ---- */
+
+static int run_access_wait(struct command_context *ctx)
+{
+    struct wait wait = {.remote = command_remote(ctx),
+                        .timeout_ms = (uint64_t)option_number(ctx, "--wait-timeout", 600) * 1000,
+                        .is_explicit = true};
+    /* A command that has changed nothing reports an unreachable cluster as any other does. */
+    if (poll_once(&wait, &ctx->err) != SR_OK && wait.index == 0 &&
+        ctx->remote.code != STRONGROOM_OK) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (!run_wait(wait, &ctx->err)) {
+        return witness_fail(&ctx->remote, &ctx->err);
+    }
+    output_result(json_pack("{ss sI}", "done", "witnessed", "index", (json_int_t)wait.index),
+                  "all changes of access are witnessed\n");
+    return EXIT_DONE;
+}
+
+const struct command access_commands[] = {
+    GROUP("access", "make sure that changes of access survive a takeover",
+          "Users, roles, the policy, legal holds, erasures, and revoked certificates do not roll "
+          "back in a restore, a recovery, or a promotion."),
+    COMMAND("access wait", "", run_access_wait, "wait until all changes of access are witnessed",
+            "Waits until every backup target, and a majority of the standbys in each region, has "
+            "all changes of access so far. The commands that change access do this themselves. Use "
+            "it after a change through the API or etcdctl, or after one of them has exited with 5.",
+            OPTIONS(WAIT_TIMEOUT_OPTION("exit with 5 after this time (default: 10m)")),
+            REMOTE_OPTIONS),
+    {0}};

@@ -1,0 +1,432 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs a survey:
+ *
+ *   find the clusters ──► list each ──► inherited, and is it safe? ──► delete ──► report
+ *
+ * A deletion is safe once this cluster can be restored from the same target, so that the target
+ * still has every record with its key. Nothing is deleted while another cluster of the store is
+ * running. That happens if a takeover was not signed by a key that the old cluster accepts.
+ */
+#include "node/backup/remainder/survey.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "node/backup/erasure/subject_keys.h"
+#include "node/backup/takeover/fence.h"
+#include "proto/command.h"
+#include "proto/message.h"
+#include "storage/backup/subject_keys.h"
+#include "storage/backup/takeover/announcement.h"
+
+#define MS_NS UINT64_C(1000000)
+/* Of surveys that only let backups expire. */
+#define SURVEY_INTERVAL_MS UINT64_C(3600000)
+
+int sr_survey_open(struct sr_survey_task *task, const struct sr_backup_context *context,
+                   const struct sr_announcer *announcer, struct sr_err *err)
+{
+    const struct sr_config_target *config = announcer->config;
+    *task = (struct sr_survey_task){.context = context, .config = config, .announcer = announcer};
+    return sr_backup_open_target(context, config, &task->target, &task->separate_target, err);
+}
+
+void sr_survey_cancel(struct sr_survey_task *task)
+{
+    sr_target_cancel(task->target);
+    if (task->separate_target != NULL) {
+        sr_target_cancel(task->separate_target);
+    }
+}
+
+void sr_survey_close(struct sr_survey_task *task)
+{
+    sr_target_close(task->target);
+    sr_target_close(task->separate_target);
+    task->target = task->separate_target = NULL;
+}
+
+/* ---- Finding the clusters ---- */
+
+struct survey {
+    struct sr_survey_task *task;
+    const Strongroom__BackupCatalog *catalog;
+    struct sr_superseded clusters[SR_SUPERSEDED_MAX]; /* in no order */
+    size_t count;
+    uint64_t deleted_keys_of[SR_SUPERSEDED_MAX];
+    size_t deleted_count;
+    bool is_checked;       /* whether a deletion is safe */
+    struct sr_err refusal; /* the result of that */
+    bool must_retry;
+};
+
+static struct survey *survey_new(struct sr_survey_task *task,
+                                 const Strongroom__BackupCatalog *catalog)
+{
+    struct survey *survey = sr_zalloc(sizeof(*survey));
+    survey->task = task;
+    survey->catalog = catalog;
+    return survey;
+}
+
+static void survey_free(struct survey *survey)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        sr_superseded_close(&survey->clusters[i]);
+    }
+    sr_free(survey);
+}
+SR_DEFINE_AUTO_PTR(survey_free, struct survey *);
+
+/* Returns NULL for this cluster itself, and if there are too many. */
+static struct sr_superseded *add_cluster(struct survey *survey, uint64_t cluster_id)
+{
+    const struct sr_survey_task *task = survey->task;
+    uint64_t own_id = task->context->cluster_id;
+    if (cluster_id == 0 || cluster_id == own_id ||
+        cluster_id == sr_backup_prefix_id(survey->catalog, task->config->name, own_id)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < survey->count; i++) {
+        if (survey->clusters[i].entry.cluster_id == cluster_id) {
+            return &survey->clusters[i];
+        }
+    }
+    if (survey->count == SR_SUPERSEDED_MAX) {
+        return NULL;
+    }
+    sr_superseded_init(&survey->clusters[survey->count], task->config->name, cluster_id);
+    return &survey->clusters[survey->count++];
+}
+
+static int add_key_holders_at(struct survey *survey, struct sr_target *target, uint64_t lineage,
+                              struct sr_err *err)
+{
+    SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
+    if (sr_subject_keys_list_versions(target, lineage, &list, &(struct sr_err){0}) != SR_OK) {
+        SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
+    }
+    for (size_t i = 0; i < list.count; i++) {
+        struct sr_superseded *holder = add_cluster(survey, list.names[i].cluster_id);
+        if (holder != NULL) {
+            holder->entry.has_keys = true;
+        }
+    }
+    return SR_OK;
+}
+
+/* Adds the other clusters that have stored this one's subject keys. */
+static int add_key_holders(struct survey *survey, struct sr_err *err)
+{
+    const struct sr_survey_task *task = survey->task;
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    if (state->epoch > 0) {
+        SR_TRY(add_key_holders_at(survey, task->target, state->lineage, err));
+    }
+    if (state->epoch > 0 && task->separate_target != NULL) {
+        SR_TRY(add_key_holders_at(survey, task->separate_target, state->lineage, err));
+    }
+    return SR_OK;
+}
+
+/* Every cluster announces itself, but anyone can delete an announcement, and the objects of a
+ * cluster can be stored under another ID than its own. So the catalog's clusters count too. */
+static int find_clusters(struct survey *survey, struct sr_err *err)
+{
+    const struct sr_survey_task *task = survey->task;
+    const Strongroom__BackupCatalog *catalog = survey->catalog;
+    struct sr_announced announced;
+    SR_TRY(add_key_holders(survey, err));
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (strcmp(catalog->superseded[i]->target, task->config->name) == 0) {
+            (void)add_cluster(survey, catalog->superseded[i]->cluster_id);
+        }
+    }
+    SR_TRY(sr_announcements_list(task->target, sr_backup_generation(task->context).store_id,
+                                 &announced, err));
+    for (size_t i = 0; i < announced.count; i++) {
+        (void)add_cluster(survey, announced.list[i].cluster_id);
+    }
+    for (size_t i = 0; i < catalog->n_inherited; i++) {
+        (void)add_cluster(survey, catalog->inherited[i]->cluster_id);
+    }
+    return SR_OK;
+}
+
+/* ---- Deleting ---- */
+
+/* The newest full backup that a restore can rely on; NULL: there is none. */
+static const Strongroom__BackupEntry *reliable_backup(const struct sr_survey_task *task,
+                                                      const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupEntry *entry =
+        sr_backup_newest(catalog, task->config->name, task->context->config->restore_test_enabled);
+    return entry != NULL && entry->missing_ms == 0 && (entry->test_passed || entry->tested_ms == 0)
+               ? entry
+               : NULL;
+}
+
+/* SR_NOT_FOUND: the manifest or the archive of @entry is not at the target. */
+static int check_exists(const struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog,
+                        const Strongroom__BackupEntry *entry, struct sr_err *err)
+{
+    uint64_t prefix_id =
+        sr_backup_prefix_id(catalog, task->config->name, task->context->cluster_id);
+    for (size_t i = 0; i < 2; i++) {
+        struct sr_target_object object;
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        sr_object_name(prefix_id, SR_ARCHIVE_FULL, entry->sequence, entry->revision,
+                       i == 0 ? SR_OBJECT_MANIFEST : SR_OBJECT_ARCHIVE, name);
+        SR_TRY(sr_target_head(task->target, name, &object, err));
+    }
+    return SR_OK;
+}
+
+/* SR_AGAIN: the target lacks a reliable backup, or @keys the subject keys. The catalog does not
+ * show that, because anyone with the target's credentials can delete them. */
+static int check_restorable(const struct sr_survey_task *task,
+                            const Strongroom__BackupCatalog *catalog, struct sr_target *keys,
+                            struct sr_err *err)
+{
+    const Strongroom__BackupEntry *entry = reliable_backup(task, catalog);
+    int status = entry != NULL ? check_exists(task, catalog, entry, err) : SR_NOT_FOUND;
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, SR_AGAIN,
+                          "this cluster has no tested full backup at the target yet");
+    }
+    SR_TRY(status);
+    struct sr_key_target to = {task->context, task->config, keys, NULL};
+    SR_AUTO(sr_page_cache_close) struct sr_page_cache cache = {0};
+    return sr_subject_keys_check(&to, &cache, err);
+}
+
+/* SR_AGAIN, or the target's error: nothing may be deleted yet. */
+static int check_deletion(const struct survey *survey, struct sr_err *err)
+{
+    const struct sr_survey_task *task = survey->task;
+    if (!task->inputs.are_others_silent) {
+        return sr_err_set(err, SR_AGAIN, "another cluster of this store may still be running");
+    }
+    if (!sr_erasures_are_witnessed(task->context)) { /* the old keys may be the last of one */
+        return sr_err_set(err, SR_AGAIN, "an erasure is not witnessed yet");
+    }
+    return check_restorable(task, survey->catalog,
+                            task->separate_target != NULL ? task->separate_target : task->target,
+                            err);
+}
+
+static int delete_inherited(struct survey *survey, struct sr_superseded *cluster,
+                            struct sr_err *err)
+{
+    const struct sr_survey_task *task = survey->task;
+    if (!survey->is_checked) {
+        survey->is_checked = true;
+        (void)check_deletion(survey, &survey->refusal);
+    }
+    if (survey->refusal.status != SR_OK) {
+        *err = survey->refusal;
+        return err->status;
+    }
+    if (cluster->entry.has_keys) {
+        SR_TRY(sr_superseded_delete_keys(task, cluster->entry.cluster_id, err));
+        cluster->entry.has_keys = false;
+        survey->deleted_keys_of[survey->deleted_count++] = cluster->entry.cluster_id;
+        sr_log(SR_LOG_INFO, "backup", "deleted the subject keys of a superseded cluster",
+               "target=%s cluster=%016" PRIx64, task->config->name, cluster->entry.cluster_id);
+    }
+    SR_TRY(sr_superseded_expire(task, survey->catalog, cluster, err));
+    return cluster->entry.backups > 0 ? sr_superseded_list(task, survey->catalog, cluster, err)
+                                      : SR_OK;
+}
+
+/* The text may quote the server. */
+static void set_error(struct sr_superseded *cluster, const char *text)
+{
+    for (size_t i = 0; text[i] != 0 && i + 1 < sizeof(cluster->error); i++) {
+        cluster->error[i] = (char)(text[i] < ' ' || text[i] > '~' ? '?' : text[i]);
+    }
+}
+
+/* A failure to delete is reported with the entry. Only one to list fails the survey, because the
+ * entry could then hide a remainder. */
+static int review(struct survey *survey, struct sr_superseded *cluster, struct sr_err *err)
+{
+    struct sr_err cause = {0};
+    SR_TRY(sr_superseded_list(survey->task, survey->catalog, cluster, err));
+    if (sr_backup_remainder(survey->catalog, &cluster->entry) != SR_REMAINDER_NONE ||
+        delete_inherited(survey, cluster, &cause) == SR_OK) {
+        return SR_OK;
+    }
+    survey->must_retry = survey->must_retry || cluster->entry.has_keys;
+    if (cluster->entry.has_keys || cause.status != SR_AGAIN) {
+        set_error(cluster, cause.text);
+    }
+    /* The deletion may have failed in its own listing, and left the entry incomplete. */
+    return survey->refusal.status != SR_OK
+               ? SR_OK
+               : sr_superseded_list(survey->task, survey->catalog, cluster, err);
+}
+
+/* ---- Reporting ---- */
+
+static bool is_in_catalog(const Strongroom__BackupCatalog *catalog,
+                          const Strongroom__BackupSurvey *report)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf found = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf listed = {0};
+    size_t listed_count = 0;
+    for (size_t i = 0; i < report->n_superseded; i++) {
+        const Strongroom__SupersededBackups *known =
+            sr_backup_superseded(catalog, report->target, report->superseded[i]->cluster_id);
+        sr_message_append(&found, &report->superseded[i]->base);
+        if (known != NULL) {
+            sr_message_append(&listed, &known->base);
+        }
+    }
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        listed_count += strcmp(catalog->superseded[i]->target, report->target) == 0;
+    }
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, report->target, SR_ARCHIVE_FULL);
+    return listed_count == report->n_superseded && report->n_deleted_keys_of == 0 &&
+           (!report->is_final || (chain != NULL && chain->is_surveyed)) &&
+           sr_bytes_equal(sr_buf_bytes(&found), sr_buf_bytes(&listed));
+}
+
+/* Proposes the result, unless the catalog has the same. */
+static int report(struct survey *survey, struct sr_err *err)
+{
+    const struct sr_survey_task *task = survey->task;
+    const struct sr_backup_env *env = &task->context->env;
+    Strongroom__SupersededBackups *entries[SR_SUPERSEDED_MAX];
+    Strongroom__BackupSurvey result = STRONGROOM__BACKUP_SURVEY__INIT;
+    result.target = task->config->name;
+    result.superseded = entries;
+    result.is_final = task->inputs.are_others_silent;
+    result.deleted_keys_of = survey->deleted_keys_of;
+    result.n_deleted_keys_of = survey->deleted_count;
+    for (size_t i = 0; i < survey->count; i++) {
+        Strongroom__SupersededBackups *entry = &survey->clusters[i].entry;
+        if (entry->newest_ms != 0 || entry->n_newest > 0 || entry->has_keys) {
+            entries[result.n_superseded++] = entry;
+        }
+    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(task->context->store);
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(SURVEY, survey, &result);
+    enum sr_api_error error =
+        is_in_catalog(catalog, &result) ? SR_API_NONE : env->change(env->arg, &change);
+    return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
+}
+
+static int run_survey(struct survey *survey, struct sr_err *err)
+{
+    SR_TRY(find_clusters(survey, err));
+    for (size_t i = 0; i < survey->count; i++) {
+        SR_TRY(review(survey, &survey->clusters[i], err));
+    }
+    return report(survey, err);
+}
+
+/* ---- Steps ---- */
+
+/* Makes a survey due if its inputs have changed. */
+static void watch_inputs(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupEntry *reliable = reliable_backup(task, catalog);
+    struct sr_survey_inputs now = {.inherited = catalog->n_inherited,
+                                   .backup_sequence = reliable != NULL ? reliable->sequence : 0,
+                                   .are_others_silent =
+                                       sr_announcer_summary(task->announcer).are_others_silent,
+                                   .are_erasures_witnessed = true};
+    for (size_t i = 0; i < catalog->n_inherited; i++) {
+        now.inherited += catalog->inherited[i]->has_records;
+    }
+    /* Otherwise each erasure would cause a survey, for as long as the old backups are retained. */
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (catalog->superseded[i]->has_keys &&
+            sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_NONE) {
+            now.are_erasures_witnessed = sr_erasures_are_witnessed(task->context);
+        }
+    }
+    if (now.inherited != task->inputs.inherited ||
+        now.backup_sequence != task->inputs.backup_sequence ||
+        now.are_others_silent != task->inputs.are_others_silent ||
+        now.are_erasures_witnessed != task->inputs.are_erasures_witnessed) {
+        task->survey_ns = 0;
+    }
+    task->inputs = now;
+}
+
+/* Whether the target has subject keys that the catalog does not list as a remainder. An upload that
+ * was in flight during the takeover can arrive after the others were deleted, and it may have keys
+ * that have been erased since. Listing only the keys is much cheaper than a survey. */
+static bool has_late_keys(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    SR_AUTO_PTR(survey_free) struct survey *survey = survey_new(task, catalog);
+    if (state->erasures == 0 || add_key_holders(survey, &(struct sr_err){0}) != SR_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < survey->count; i++) {
+        const Strongroom__SupersededBackups *known =
+            sr_backup_superseded(catalog, task->config->name, survey->clusters[i].entry.cluster_id);
+        if (known == NULL || !known->has_keys ||
+            sr_backup_remainder(catalog, known) == SR_REMAINDER_NONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void run_due(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    uint64_t retry_ns = now_ns + task->context->config->claim_timeout_ms * MS_NS;
+    watch_inputs(task, catalog);
+    if (now_ns >= task->late_keys_ns && now_ns < task->survey_ns) {
+        task->late_keys_ns = retry_ns;
+        task->survey_ns = has_late_keys(task, catalog) ? 0 : task->survey_ns;
+    }
+    if (now_ns < task->survey_ns) {
+        return;
+    }
+    SR_AUTO_PTR(survey_free) struct survey *survey = survey_new(task, catalog);
+    struct sr_err err = {0};
+    int status = run_survey(survey, &err);
+    if (status != SR_OK && status != SR_CLOSED && !task->has_failed) {
+        sr_log(SR_LOG_WARN, "backup", "failed to survey the superseded clusters; retrying",
+               "target=%s reason=\"%s\"", task->config->name, err.text);
+    }
+    task->has_failed = status != SR_OK;
+    task->survey_ns = status != SR_OK || survey->must_retry || !task->inputs.are_others_silent
+                          ? retry_ns
+                          : now_ns + SURVEY_INTERVAL_MS * MS_NS;
+}
+
+/* The first cluster of a store has superseded none. It can still find the keys of a restore that it
+ * has ignored, which the uploader of its own keys reports as an error. */
+static bool may_have_others(const struct sr_survey_task *task,
+                            const Strongroom__BackupCatalog *catalog)
+{
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    return sr_backup_generation(task->context).number > 1 || catalog->n_superseded > 0 ||
+           sr_erasure_target(state, task->config->name)->error[0] != 0;
+}
+
+void sr_survey_step(struct sr_survey_task *task)
+{
+    const struct sr_backup_context *context = task->context;
+    if (context->env.rank(context->env.arg) == SR_RANK_NONE) {
+        return;
+    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
+    if (sr_backup_chain(catalog, task->config->name, SR_ARCHIVE_FULL) != NULL &&
+        may_have_others(task, catalog)) {
+        run_due(task, catalog);
+    }
+}

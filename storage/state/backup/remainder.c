@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Compares the two lists of digests in the catalog, and applies the commands that change them.
+ */
+#include "storage/state/backup/remainder.h"
+
+#include <string.h>
+
+#include "proto/message.h"
+#include "storage/state/backup/backup_command.h"
+
+/* ---- Remainders ---- */
+
+const Strongroom__SupersededBackups *sr_backup_superseded(const Strongroom__BackupCatalog *catalog,
+                                                          const char *target, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (catalog->superseded[i]->cluster_id == cluster_id &&
+            strcmp(catalog->superseded[i]->target, target) == 0) {
+            return catalog->superseded[i];
+        }
+    }
+    return NULL;
+}
+
+static Strongroom__InheritedBackup *find_digest(Strongroom__InheritedBackup *const *list,
+                                                size_t count, struct sr_bytes sha256)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (sr_bytes_equal(sr_bytes_from(list[i]->manifest_sha256), sha256)) {
+            return list[i];
+        }
+    }
+    return NULL;
+}
+
+/* Without any manifest, there is nothing to restore, and so nothing to lose. */
+enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
+                                      const Strongroom__SupersededBackups *backups)
+{
+    enum sr_remainder remainder = SR_REMAINDER_NONE;
+    for (size_t i = 0; i < backups->n_newest; i++) {
+        const Strongroom__InheritedBackup *inherited = find_digest(
+            catalog->inherited, catalog->n_inherited, sr_bytes_from(backups->newest[i]->sha256));
+        if (inherited == NULL) {
+            return SR_REMAINDER_UNREAD;
+        }
+        remainder = inherited->has_records ? remainder : SR_REMAINDER_RECORDS;
+    }
+    return remainder;
+}
+
+/* A takeover that has read every source after its announcement has all witnessed changes. So only
+ * one that has missed a source must wait for the survey. */
+bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    bool has_unread = catalog->has_missed_sources && (chain == NULL || !chain->is_surveyed);
+    for (size_t i = 0; !has_unread && i < catalog->n_superseded; i++) {
+        has_unread = strcmp(catalog->superseded[i]->target, target) == 0 &&
+                     sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD;
+    }
+    return has_unread;
+}
+
+bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
+                              const Strongroom__BackupCatalog *catalog,
+                              const struct sr_config_backup *backup)
+{
+    if (backup == NULL || membership->rehearsal != NULL) {
+        return false;
+    }
+    for (unsigned i = 0; i < backup->targets_count; i++) {
+        if (sr_backup_has_unread(catalog, backup->targets[i].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Lists of inherited backups ---- */
+
+/* Returns an unused slot, which is not in the list. */
+static struct sr_inherited_slot *take_slot(struct sr_inherited *inherited)
+{
+    if (inherited->count < SR_INHERITED_MAX) {
+        return &inherited->slots[inherited->count];
+    }
+    struct sr_inherited_slot *oldest = inherited->slots;
+    while (&oldest->entry != inherited->list[0]) {
+        oldest++;
+    }
+    inherited->count--;
+    for (size_t i = 0; i < inherited->count; i++) {
+        inherited->list[i] = inherited->list[i + 1];
+    }
+    return oldest;
+}
+
+void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struct sr_bytes sha256,
+                      bool has_records)
+{
+    Strongroom__InheritedBackup *known = find_digest(inherited->list, inherited->count, sha256);
+    if (known != NULL) {
+        known->has_records = known->has_records || has_records;
+    } else if (sha256.size == SR_SHA256_BYTES) {
+        struct sr_inherited_slot *slot = take_slot(inherited);
+        memcpy(slot->sha256, sha256.data, SR_SHA256_BYTES);
+        strongroom__inherited_backup__init(&slot->entry);
+        slot->entry.cluster_id = cluster_id;
+        slot->entry.manifest_sha256 = (ProtobufCBinaryData){SR_SHA256_BYTES, slot->sha256};
+        slot->entry.has_records = has_records;
+        inherited->list[inherited->count++] = &slot->entry;
+    }
+}
+
+void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedBackup *const *list,
+                          size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        sr_inherited_add(inherited, list[i]->cluster_id, sr_bytes_from(list[i]->manifest_sha256),
+                         list[i]->has_records);
+    }
+}
+
+/* A backup is recorded after the state that it has, so a log with its record has all of it. */
+void sr_inherited_add_catalog(struct sr_inherited *inherited,
+                              const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
+{
+    sr_inherited_add_all(inherited, catalog->inherited, catalog->n_inherited);
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        sr_inherited_add(inherited, sr_backup_prefix_id(catalog, chain->target, cluster_id),
+                         sr_bytes_from(chain->last_manifest_sha256), true);
+    }
+}
+
+/* ---- Apply ---- */
+
+static bool is_valid_entry(const Strongroom__SupersededBackups *backups, const char *target)
+{
+    bool is_valid = backups->cluster_id != 0 && strcmp(backups->target, target) == 0 &&
+                    backups->n_newest <= SR_NEWEST_BACKUPS_MAX &&
+                    strlen(backups->error) <= SR_BACKUP_REASON_BYTES_MAX;
+    for (size_t i = 0; is_valid && i < backups->n_newest; i++) {
+        is_valid = backups->newest[i]->sha256.len == SR_SHA256_BYTES;
+    }
+    return is_valid;
+}
+
+/* Lists the entries of the other targets, and then those of @survey. */
+static enum sr_api_error replace_entries(const Strongroom__BackupCatalog *catalog,
+                                         const Strongroom__BackupSurvey *survey,
+                                         Strongroom__SupersededBackups *ret[SR_SUPERSEDED_MAX],
+                                         size_t *ret_count)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        ret[count] = catalog->superseded[i];
+        count += strcmp(catalog->superseded[i]->target, survey->target) != 0;
+    }
+    if (survey->n_superseded > SR_SUPERSEDED_MAX - count) {
+        return SR_API_BACKUP_CATALOG_FULL;
+    }
+    for (size_t i = 0; i < survey->n_superseded; i++) {
+        if (!is_valid_entry(survey->superseded[i], survey->target)) {
+            return SR_API_BACKUP_INVALID;
+        }
+        ret[count++] = survey->superseded[i];
+    }
+    *ret_count = count;
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *catalog,
+                                           const Strongroom__BackupSurvey *survey,
+                                           struct sr_buf *ret_packed)
+{
+    const Strongroom__BackupChain *old = sr_backup_chain(catalog, survey->target, SR_ARCHIVE_FULL);
+    if (old == NULL) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    Strongroom__BackupCatalog next = *catalog;
+    Strongroom__SupersededBackups *superseded[SR_SUPERSEDED_MAX];
+    enum sr_api_error error = replace_entries(catalog, survey, superseded, &next.n_superseded);
+    if (error != SR_API_NONE) {
+        return error;
+    }
+    /* A member that has just started needs a timeout to see that the other clusters are silent. Its
+     * survey must not stop the erasures again. */
+    Strongroom__BackupChain chain = *old;
+    chain.is_surveyed = old->is_surveyed || survey->is_final;
+    Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        chains[i] = catalog->chain[i] == old ? &chain : catalog->chain[i];
+    }
+    next.epoch++;
+    next.chain = chains;
+    next.superseded = superseded;
+    sr_message_append(ret_packed, &next.base);
+    return SR_API_NONE;
+}
+
+void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
+                               const struct sr_inherited *added, bool has_missed_sources,
+                               struct sr_buf *ret_packed)
+{
+    Strongroom__BackupCatalog next = *catalog;
+    SR_AUTO_PTR(sr_free) struct sr_inherited *all = sr_zalloc(sizeof(*all));
+    sr_inherited_add_all(all, catalog->inherited, catalog->n_inherited);
+    sr_inherited_add_all(all, added->list, added->count);
+    next.epoch++;
+    next.inherited = all->list;
+    next.n_inherited = all->count;
+    next.has_missed_sources = catalog->has_missed_sources || has_missed_sources;
+    sr_message_append(ret_packed, &next.base);
+}

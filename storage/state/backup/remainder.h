@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which backups of superseded clusters are remainders (decision 0205).
+ *
+ * After a takeover, the targets still have the old cluster's backups and subject keys. The keys
+ * must go, or no erasure could complete. But they can be the only keys of records that the new
+ * cluster lacks, and the backups can have a legal hold that it has never seen.
+ *
+ * So the catalog has two lists. `inherited` has the digests of the backups that a takeover has
+ * read. `superseded` has the digests of the newest backups that the targets have now. Whatever is
+ * in the second and not in the first is a remainder, and is kept:
+ *
+ *    unread ──access merge──► records ──backup discard──► inherited: its keys are deleted
+ *       └──────────────────backup discard─────────────────────▲
+ *
+ * Revisions and times decide nothing here, because a cluster whose disks were rolled back reuses
+ * them. The functions are pure.
+ */
+#ifndef SR_STORAGE_STATE_BACKUP_REMAINDER_H
+#define SR_STORAGE_STATE_BACKUP_REMAINDER_H
+
+#include "proto/api_error.h"
+#include "proto/cluster.pb-c.h"
+#include "proto/limits.h"
+#include "storage/encryption/curves.h"
+#include "storage/policy/policy.h"
+#include "storage/state/backup/backups.h"
+
+/* The most entries of SupersededBackups.newest. */
+#define SR_NEWEST_BACKUPS_MAX 2
+
+/* What this cluster lacks of a superseded cluster's backups. A later value includes the earlier. */
+enum sr_remainder {
+    SR_REMAINDER_NONE,    /* nothing: they are inherited */
+    SR_REMAINDER_RECORDS, /* perhaps records, or their subject keys */
+    SR_REMAINDER_UNREAD   /* perhaps control rows too */
+};
+
+/* Returns the entry for the objects of @cluster_id at @target; NULL: there is none. */
+const Strongroom__SupersededBackups *sr_backup_superseded(const Strongroom__BackupCatalog *catalog,
+                                                          const char *target, uint64_t cluster_id);
+/* @backups need not be in @catalog. */
+enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
+                                      const Strongroom__SupersededBackups *backups);
+/* Whether @target has an unread remainder, or may have one that no member has found yet. */
+bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target);
+/* Whether any target of @backup, which may be NULL, has. Nothing irreversible may happen then.
+ * False in a rehearsal, which never surveys its targets, and whose erasures destroy only its own
+ * copy. */
+bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
+                              const Strongroom__BackupCatalog *catalog,
+                              const struct sr_config_backup *backup);
+
+/* ---- Lists of inherited backups ---- */
+
+/* Owns its entries, and points into itself, so it must not be copied. Zero it first. */
+struct sr_inherited {
+    Strongroom__InheritedBackup *list[SR_INHERITED_MAX]; /* oldest first */
+    size_t count;
+    struct sr_inherited_slot {
+        Strongroom__InheritedBackup entry;
+        uint8_t sha256[SR_SHA256_BYTES];
+    } slots[SR_INHERITED_MAX];
+};
+
+/* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry.
+ * A digest of another size is ignored. */
+void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struct sr_bytes sha256,
+                      bool has_records);
+void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedBackup *const *list,
+                          size_t count);
+/* Adds all that a cluster inherits by continuing the state that has @catalog: what @cluster_id had
+ * inherited, and the last backups that it has recorded. */
+void sr_inherited_add_catalog(struct sr_inherited *inherited,
+                              const Strongroom__BackupCatalog *catalog, uint64_t cluster_id);
+
+/* ---- Apply: these append the packed next catalog to @ret_packed, as sr_backup_execute does ----
+ */
+
+enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *catalog,
+                                           const Strongroom__BackupSurvey *survey,
+                                           struct sr_buf *ret_packed);
+/* Adds @added to the inherited backups. @has_missed_sources is as in the catalog, and only set. */
+void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
+                               const struct sr_inherited *added, bool has_missed_sources,
+                               struct sr_buf *ret_packed);
+
+#endif

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that `access merge` carries over what a takeover has missed at a target, and never widens access
+(docs/operations/takeovers.md)."""
+
+import json
+import re
+import shutil
+
+import pytest
+
+from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
+from harness.cluster import wait_for
+from harness.command import cli_json
+from harness.erasure.cluster import PATTERN
+
+
+@pytest.fixture
+def site(tmp_path):
+    """One node with two targets, four subjects, the default grace period, and the administrators app and root."""
+    made = Site(tmp_path)
+    made.first.subjects, made.first.grace_period_ms, made.first.administrators = [PATTERN], None, ["root", "app"]
+    made.cluster.pki.client("root")
+    made.add_target("second")
+    try:
+        made.run()
+        run(made.cluster, *(f"put person/{i}/notes a" for i in range(1, 5)))
+        yield made
+    finally:
+        made.close()
+
+
+def merge(site, cluster, *options, key=None):
+    return cluster.strongroom("access", "merge", "--from", f"file://{site.path / 'second'}", "--recovery-key", key or site.key,
+                              "-o", "json", *options, check=False)
+
+
+def texts(result, kind="change"):
+    return sorted(line["text"] for line in map(json.loads, result.stdout.splitlines()) if line.get("type") == kind)
+
+
+def accept(site, cluster, rejected):
+    digest = re.search(r"--accept ([0-9a-f]+)", rejected.stderr)
+    assert rejected.returncode == 1 and digest, rejected.stdout + rejected.stderr
+    done = merge(site, cluster, "--accept", digest[1])
+    assert done.returncode == 0 and '"merged"' in done.stdout, done.stdout + done.stderr
+    return done
+
+
+def miss(site, change):
+    """Returns a restored cluster that lacks what change does, because only the second target has it."""
+    back_up_changes(site.cluster)
+    stale = site.path / "stale"
+    shutil.copytree(site.target, stale)
+    change(site.cluster)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    shutil.rmtree(site.target)
+    stale.rename(site.target)
+    new = site.spare()
+    with unreachable(site.path / "second"):
+        done = accept_losses(site.restore_on(new), UNREACHABLE_TARGET)
+        assert done.returncode == 0, done.stdout + done.stderr
+    new.start()
+    back_up_changes(new)
+    wait_for(lambda: '"nothing"' not in merge(site, new, key=site.path / "absent").stdout, "the remainder to be found")
+    return new
+
+
+def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
+    run(site.cluster, "user add leaver --no-password", "user add stayer --no-password")
+    hide(site.cluster, 4)
+
+    def change(old):
+        run(old, "user delete leaver", "user add intruder --no-password", "hold place person/1/ --reason case",
+            "erase person/4/ --cancel --reason mistake --yes")
+        hide(old, 2)
+        erase(old, 3)
+    new = miss(site, change)
+    rejected = merge(site, new)
+    assert texts(rejected) == ["cancel erasure of person/4/", "delete user leaver", "place hold on person/1/",
+                               "request erasure of person/2/", "request erasure of person/3/"]
+    assert texts(rejected, "not_merged") == ["new user intruder"]
+    wrong = merge(site, new, "--accept", "0" * 12)
+    assert wrong.returncode == 1 and "not those that --accept names" in wrong.stderr
+    assert (users(new), holds(new), hidden(new)) == (["leaver", "stayer"], [], [4])
+
+    accept(site, new, rejected)
+    assert (users(new), holds(new), hidden(new), readable(new)) == (["stayer"], ["person/1/"], [2, 3], [1, 4])
+
+    run(new, "erase person/3/ --cancel --reason mistake --yes")
+    again = merge(site, new)
+    assert (again.returncode, texts(again), hidden(new)) == (0, [], [2]), again.stdout + again.stderr
+
+
+def test_a_merge_only_narrows_roles(site):
+    run(site.cluster, "user add ann --no-password", "role add care", "role add night", "user grant-role ann night",
+        "role grant-permission care readwrite a", "role grant-permission care read b", "role grant-permission care read c")
+    new = miss(site, lambda old: run(old, "user revoke-role ann night", "user grant-role ann care", "role grant-permission care read a",
+                                     "role grant-permission care readwrite b", "role revoke-permission care c"))
+    done = accept(site, new, merge(site, new))
+    assert texts(done, "not_merged") == ["changed permission readwrite of role care on b (key)", "new role care of user ann"]
+    assert cli_json(new, "user", "get", "ann") == [{"roles": []}]
+    assert [(one["key"], one["access"]) for one in cli_json(new, "role", "get", "care")] == [("a", "read"), ("b", "read")]
+
+
+def test_a_changed_password_is_replaced_and_its_hash_is_not_printed(site):
+    run(site.cluster, "user add ann", env={"STRONGROOM_NEW_PASSWORD": "the leaked password"})
+    new = miss(site, lambda old: run(old, "user passwd ann", env={"STRONGROOM_NEW_PASSWORD": "the chosen password"}))
+    done = accept(site, new, merge(site, new))
+    assert texts(done) == ["replace password of user ann with a random one"]
+    assert "$" not in done.stdout + done.stderr
+    assert texts(merge(site, new)) == []
+
+
+def test_a_merge_does_not_undo_a_later_change_of_the_running_cluster(site):
+    run(site.cluster, "user add ann --no-password")
+    new = miss(site, lambda old: run(old, "user delete ann"))
+    run(new, "user delete ann", "user add ann --no-password")
+    done = merge(site, new)
+    assert (done.returncode, texts(done), users(new)) == (0, [], ["ann"]), done.stdout + done.stderr
+
+
+def test_the_release_of_a_hold_waits_for_the_grace_period(site):
+    run(site.cluster, "hold place person/1/ --reason case")
+
+    def release(old):
+        run(old, "hold release person/1/ --reason closed")
+        [action] = cli_json(old, "pending", "list")
+        run(old, f"pending confirm {action['id']} --reason checked", client="root")
+    new = miss(site, release)
+    assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/"]
+    assert (holds(new), len(cli_json(new, "pending", "list"))) == (["person/1/"], 1)
+    assert texts(merge(site, new)) == []
+
+
+def test_another_recovery_key_merges_nothing(site):
+    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case"))
+    failed = merge(site, new, key=site.new_key("other")[0])
+    assert failed.returncode == 1 and "read the backups of" in failed.stderr, failed.stdout + failed.stderr
+    assert holds(new) == []
+
+
+def test_a_merge_needs_a_target_with_a_remainder(site):
+    done = merge(site, site.cluster)
+    assert (done.returncode, json.loads(done.stdout)) == (0, {"type": "nothing"})
+    failed = site.cluster.strongroom("access", "merge", "--from", f"file://{site.path}/other", "--recovery-key", site.key, check=False)
+    assert failed.returncode == 1 and "not a backup target" in failed.stderr

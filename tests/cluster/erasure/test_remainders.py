@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a takeover deletes the subject keys of a cluster that it has inherited, and keeps a remainder (decision 0205)."""
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.backup.access import back_up_changes, hidden, hide, holds
+from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.remainders import MAY_LACK_HOLDS, discard, superseded, targets, wait_inherited, wait_remainder
+from harness.backup.restore import listing
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import JUST_STOPPED, UNREACHABLE_TARGET, accept_losses
+from harness.backup.witnesses import unwitnessed, wait_witnessed
+from harness.cluster import wait_for
+from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
+from harness.erasure.investigator import Investigator
+from harness.settings import reload
+
+
+@pytest.fixture
+def site(tmp_path):
+    made = Site(tmp_path)
+    made.first.subjects = [PATTERN]
+    yield made
+    made.close()
+
+
+def add_people(site, *numbers):
+    """Returns the revisions of their records, which are backed up."""
+    revisions = [put(site.first, b"person/%d/notes" % number, b"notes of %d" % number) for number in numbers]
+    site.back_up(site.cluster)
+    wait_witnessed(site.cluster)
+    return revisions
+
+
+def decrypts(site, subject, target=None):
+    return Investigator(site.key).read_target(target or site.target).decrypts(subject)
+
+
+def superseded_backups(node):
+    return {f"{backup.cluster_id:016x}": backup.expires_ms for backup in status(node).readable_backups if backup.cluster_id}
+
+
+@pytest.mark.parametrize("way", ["restore", "recovery"])
+def test_erasures_complete_after_a_takeover_without_a_further_command(site, way):
+    cluster, node = site.cluster, site.first
+    site.run()
+    add_people(site, 1, 2)
+    old = node.stored_cluster_id()
+    node.kill()
+    stored = listing(site.target / old)
+    if way == "restore":
+        done = restore_new_cluster(site)
+    else:
+        source = RecoverySource(node)
+        move(node, "recovered")
+        done = accept_losses(recover(cluster, node, [source], "--takeover-key", site.key), JUST_STOPPED)
+    assert done.returncode == 0, done.stdout + done.stderr
+    site.start(node.backup)
+    site.back_up(cluster)
+
+    assert record_wipes(cluster) == [("cluster", ""), ("member", "n1")]
+    erase(cluster, "person/1/", "--wait", "0")
+    wait_complete(node, 1)
+    assert not decrypts(site, b"person/1/") and decrypts(site, b"person/2/")
+    wait_inherited(cluster, old)
+    assert listing(site.target / old) == stored
+    rejected = cluster.strongroom("backup", "discard", old, check=False)
+    assert rejected.returncode == 1 and "no target has a remainder" in rejected.stderr
+
+    site.back_up(cluster)
+    assert restore_new_cluster(site).returncode == 0
+    assert records(site.start()) == {b"bed/7": b"free", b"person/2/notes": b"notes of 2"}
+
+
+def test_no_erasure_completes_until_the_records_after_a_restore_point_are_discarded(site):
+    cluster, node = site.cluster, site.first
+    node.subjects = None
+    audited.configure([node])
+    site.run()
+    put(node, b"person/1/old", b"from before the pattern")
+    reload(node, {"erasure.subjects": [PATTERN], "erasure.grace_period": "0"})
+    node.subjects = [PATTERN]
+    wait_for(lambda: status(node).state.patterns, "the pattern")
+    revisions = add_people(site, 1, 2, 3)
+    old = node.stored_cluster_id()
+
+    assert restore_new_cluster(site, "--at", str(revisions[1])).returncode == 0
+    site.start(node.backup)
+    site.back_up(cluster)
+    stored = listing(site.target / old)
+    assert record_wipes(cluster) == [("cluster", ""), ("member", "n1")]
+    remainder = wait_remainder(cluster, old)
+    assert remainder.items() >= {"remainder": "records", "has_keys": True}.items() and remainder["revision"] >= revisions[2]
+    assert not targets(cluster)["far"]["blocks_erasures"]
+    erase(cluster, "person/1/", "--wait", "0")
+    wait_for(lambda: f"the superseded cluster {old} still has keys" in status(node).holders[-1].error, "the erasure to be stuck")
+    assert superseded_backups(node) == {old: 0}  # they do not expire
+    assert decrypts(site, b"person/1/") and decrypts(site, b"person/3/") and status(node).state.completed == 0
+
+    discard(cluster, old)
+    wait_inherited(cluster, old)
+    wait_complete(node, 1)
+    assert not decrypts(site, b"person/1/") and decrypts(site, b"person/2/")
+    assert listing(site.target / old) == stored and superseded_backups(node)[old] > 0
+    assert any(old in entry["detail"] for entry in audited.search(cluster, "--operation", "policy.discard"))
+
+
+def test_a_hold_at_a_target_that_the_restore_could_not_read_blocks_the_erasure(site):
+    site.first.grace_period_ms, site.first.administrators = None, ["root", "app"]
+    second = site.add_target("second")
+    site.run()
+    add_people(site, 1)
+    old = site.first.stored_cluster_id()
+    with unreachable(site.target):
+        unwitnessed(site.cluster, "hold place person/1/ --reason case")
+        back_up_changes(site.cluster, slice(1, None))
+        site.first.kill()
+    new = site.spare()
+    new.pki.client("root")
+
+    def assert_is_blocked():
+        rejected = new.strongroom(*"erase person/1/ --confirm --reason checked --yes --wait 0".split(), client="root", check=False)
+        assert rejected.returncode != 0 and MAY_LACK_HOLDS in rejected.stderr, rejected.stderr
+        assert targets(new)["second"]["blocks_erasures"]
+        assert hidden(new) == [1] and status(new.nodes[0]).state.erasures == 0
+
+    with unreachable(second):
+        assert accept_losses(site.restore_on(new), UNREACHABLE_TARGET).returncode == 0
+        new.start()
+        assert holds(new) == []
+        hide(new, 1, "--wait 0")
+        assert_is_blocked()
+    assert wait_remainder(new, old, "second")["remainder"] == "unread"
+    assert_is_blocked()
+    assert superseded(new, old, "second")["has_keys"] and decrypts(site, b"person/1/", second)

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests which backups of a superseded cluster are remainders, and when the others are deleted.
+ */
+#include "tests/unit/storage/backup/uploaded.h"
+
+#include <fcntl.h>
+
+#include "node/backup/remainder/survey.h"
+#include "proto/command.h"
+#include "tests/unit/storage/cluster_commands.h"
+
+#define OTHER UINT64_C(0x1234)
+
+static struct sr_survey_task task;
+static struct sr_announcer announcer;
+static struct sr_err failure;
+
+struct digest {
+    uint8_t bytes[SR_SHA256_BYTES];
+};
+
+/* Gives the cluster a full backup at revision 12, which alone satisfies the retention rules, and
+ * the other cluster an entry in the catalog. */
+static int set_up(void **state)
+{
+    struct world *world = *state = world_open(365 * DAY);
+    const struct sr_backup_context *context = &world->members[0].context;
+    fixture_ok(sr_announcer_open(&announcer, context, &world->target, &failure), &failure);
+    fixture_ok(sr_survey_open(&task, context, &announcer, &failure), &failure);
+    applied(&world->fixture, init_voters(3));
+    world->config.retention.last = 1;
+    world->config.retention.incremental_days = 10;
+    write_keys(world, 10);
+    run_full_backup(world);
+
+    Strongroom__SupersededBackups entry = STRONGROOM__SUPERSEDED_BACKUPS__INIT;
+    Strongroom__BackupSurvey survey = STRONGROOM__BACKUP_SURVEY__INIT;
+    entry.target = survey.target = world->target.name;
+    entry.cluster_id = OTHER;
+    survey.superseded = (Strongroom__SupersededBackups *[]){&entry};
+    survey.n_superseded = 1;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(SURVEY, survey, &survey);
+    assert_int_equal(world_apply(world, &change), SR_API_NONE);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    sr_survey_close(&task);
+    sr_announcer_close(&announcer);
+    world_close(*state);
+    return 0;
+}
+
+/* Stores a backup of the other cluster that is @age_ms old. Returns the digest of its manifest. */
+static struct digest plant(struct world *world, enum sr_archive_kind kind, uint64_t sequence,
+                           int64_t revision, uint64_t age_ms)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct digest digest;
+    for (enum sr_object_type type = SR_OBJECT_ARCHIVE; type <= SR_OBJECT_MANIFEST; type++) {
+        char path[256];
+        struct timespec time = {.tv_sec = (time_t)((test_clock_ms() - age_ms) / 1000)};
+        sr_object_name(OTHER, kind, sequence, revision, type, name);
+        fixture_ok(sr_target_put_bytes(task.target, name, name, strlen(name), NULL, &failure),
+                   &failure);
+        uploaded_path(world, name, path);
+        assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[]){time, time}, 0), 0);
+    }
+    fixture_ok(sr_sha256(sr_bytes_of(name), digest.bytes, &failure), &failure);
+    return digest;
+}
+
+/* As a takeover does. The put publishes the catalog. */
+static void inherit(struct world *world, struct digest digest)
+{
+    SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
+    sr_inherited_add(added, OTHER, (struct sr_bytes){digest.bytes, SR_SHA256_BYTES}, true);
+    fixture_ok(sr_backup_inherit(world->fixture.store, added, false, &failure), &failure);
+    applied(&world->fixture, put_text("first", "value"));
+}
+
+static void record_merge(struct world *world, struct digest digest)
+{
+    Strongroom__BackupMerged merged = STRONGROOM__BACKUP_MERGED__INIT;
+    merged.cluster_id = OTHER;
+    merged.manifest_sha256 = &(ProtobufCBinaryData){SR_SHA256_BYTES, digest.bytes};
+    merged.n_manifest_sha256 = 1;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MERGED, merged, &merged);
+    assert_int_equal(world_apply(world, &change), SR_API_NONE);
+}
+
+static void run_survey(void)
+{
+    test_clock_advance(HOUR);
+    sr_announcer_step(&announcer);
+    sr_survey_step(&task);
+}
+
+/* Runs a survey, and checks the catalog and the target. */
+static void expect(struct world *world, enum sr_remainder remainder, uint64_t backups)
+{
+    run_survey();
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__SupersededBackups *entry = sr_backup_superseded(catalog, "far", OTHER);
+    assert_non_null(entry);
+    assert_string_equal(entry->error, "");
+    assert_int_equal(sr_backup_remainder(catalog, entry), remainder);
+    assert_int_equal(sr_backup_has_unread(catalog, "far"), remainder == SR_REMAINDER_UNREAD);
+    assert_int_equal(entry->backups, backups);
+
+    struct sr_superseded listed;
+    sr_superseded_init(&listed, world->target.name, OTHER);
+    fixture_ok(sr_superseded_list(&task, catalog, &listed, &failure), &failure);
+    assert_int_equal(listed.entry.backups, backups);
+    sr_superseded_close(&listed);
+}
+
+/* The incremental backups of the last ten days then need only this cluster's full backup. */
+static void pass_retention(void)
+{
+    test_clock_advance(11 * DAY);
+}
+
+static void inherited_backups_expire_and_the_newest_full_one_is_last(void **state)
+{
+    struct world *world = *state;
+    plant(world, SR_ARCHIVE_FULL, 1, 2, 30 * DAY);
+    plant(world, SR_ARCHIVE_INCREMENTAL, 1, 3, 25 * DAY);
+    inherit(world, plant(world, SR_ARCHIVE_FULL, 2, 4, 20 * DAY)); /* the last ten days need it */
+    for (uint64_t sequence = 2; sequence < 301; sequence++) {
+        plant(world, SR_ARCHIVE_INCREMENTAL, sequence, 5, DAY);
+    }
+    inherit(world, plant(world, SR_ARCHIVE_INCREMENTAL, 301, 5, DAY));
+    run_survey(); /* untested, the incremental one may stay while an older full one exists */
+    expect(world, SR_REMAINDER_NONE, 301);
+    pass_retention();
+    expect(world, SR_REMAINDER_NONE, 1);
+    expect(world, SR_REMAINDER_NONE, 0);
+    assert_true(world_check_manifests(world, SR_ARCHIVE_FULL, &(size_t){0}) > 0);
+}
+
+/* This cluster has the revision too, as it would after a rollback of all disks. */
+static void a_remainder_stays_until_its_records_are_inherited(void **state)
+{
+    struct world *world = *state;
+    struct digest digest = plant(world, SR_ARCHIVE_FULL, 1, 2, DAY);
+    pass_retention();
+    expect(world, SR_REMAINDER_UNREAD, 1);
+    record_merge(world, digest);
+    expect(world, SR_REMAINDER_RECORDS, 1);
+    inherit(world, digest);
+    expect(world, SR_REMAINDER_NONE, 0);
+}
+
+static void a_later_backup_is_a_remainder_again(void **state)
+{
+    struct world *world = *state;
+    inherit(world, plant(world, SR_ARCHIVE_FULL, 1, 2, DAY));
+    expect(world, SR_REMAINDER_NONE, 1);
+    plant(world, SR_ARCHIVE_INCREMENTAL, 1, 2, 0); /* a change of access has no revision */
+    pass_retention();
+    expect(world, SR_REMAINDER_UNREAD, 2);
+}
+
+static void nothing_is_deleted_without_a_tested_backup(void **state)
+{
+    struct world *world = *state;
+    inherit(world, plant(world, SR_ARCHIVE_FULL, 1, 2, DAY));
+    pass_retention();
+    world->config.restore_test_enabled = true;
+    expect(world, SR_REMAINDER_NONE, 1);
+    world->config.restore_test_enabled = false;
+    expect(world, SR_REMAINDER_NONE, 0);
+}
+
+static void nothing_is_deleted_while_another_cluster_stores_heartbeats(void **state)
+{
+    struct world *world = *state;
+    Strongroom__Generation other = sr_generation_first(FIXTURE_CLUSTER);
+    bool is_paused = false;
+    other.cluster_id = OTHER;
+    inherit(world, plant(world, SR_ARCHIVE_FULL, 1, 2, DAY));
+    pass_retention();
+    fixture_ok(sr_heartbeat_write(task.target, &other, &(struct sr_heartbeats){0},
+                                  (Strongroom__Heartbeat)STRONGROOM__HEARTBEAT__INIT, &is_paused,
+                                  &failure),
+               &failure);
+    expect(world, SR_REMAINDER_NONE, 1);
+    expect(world, SR_REMAINDER_NONE, 1); /* an hour between two reads is not an hour of silence */
+    for (unsigned second = 0; second < 30; second++) {
+        test_clock_advance(SECOND);
+        sr_announcer_step(&announcer);
+    }
+    expect(world, SR_REMAINDER_NONE, 0);
+}
+
+static void add_numbered(struct sr_inherited *inherited, uint64_t number, bool has_records)
+{
+    uint8_t sha256[SR_SHA256_BYTES] = {0};
+    sr_put_u64(sha256, number);
+    sr_inherited_add(inherited, OTHER, (struct sr_bytes){sha256, sizeof(sha256)}, has_records);
+}
+
+static void a_full_list_loses_its_oldest_digests(void **state)
+{
+    SR_AUTO_PTR(sr_free) struct sr_inherited *inherited = sr_zalloc(sizeof(*inherited));
+    (void)state;
+    for (uint64_t number = 0; number < SR_INHERITED_MAX + 3; number++) {
+        add_numbered(inherited, number, false);
+    }
+    add_numbered(inherited, 3, true);
+    add_numbered(inherited, 3, false);
+    sr_inherited_add(inherited, OTHER, sr_bytes_of("too short"), true);
+    assert_int_equal(inherited->count, SR_INHERITED_MAX);
+    for (size_t i = 0; i < inherited->count; i++) {
+        assert_int_equal(sr_get_u64(inherited->list[i]->manifest_sha256.data), i + 3);
+        assert_int_equal(inherited->list[i]->has_records, i == 0);
+    }
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(inherited_backups_expire_and_the_newest_full_one_is_last),
+        TEST(a_remainder_stays_until_its_records_are_inherited),
+        TEST(a_later_backup_is_a_remainder_again),
+        TEST(nothing_is_deleted_without_a_tested_backup),
+        TEST(nothing_is_deleted_while_another_cluster_stores_heartbeats),
+        cmocka_unit_test(a_full_list_loses_its_oldest_digests),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
