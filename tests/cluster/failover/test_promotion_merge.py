@@ -6,6 +6,7 @@ import json
 import shutil
 
 import grpc
+import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
@@ -265,6 +266,9 @@ def test_a_loss_after_the_consent_is_reported(site):
     failover.call(standby, "Detach", decision)
     failover.call(standby, "Decide", decision)
     shutil.rmtree(site.target)
-    failover.call(standby, "Promote", decision)
+    try:
+        failover.call(standby, "Promote", decision)
+    except grpc.RpcError as error:  # the promoted node restarts, perhaps before it has sent its response
+        assert error.code() == grpc.StatusCode.UNAVAILABLE, error
     done = promote(site)
     assert done.returncode == 0 and UNREACHABLE_TARGET in done.stderr

@@ -98,7 +98,7 @@ def test_corruption_in_unread_data_stops_the_node_and_prevents_a_restart(node):
     flip()
     start(node, scrub_interval="100ms")
     assert node.wait_exit() == EXIT_CORRUPT
-    assert 'msg="stopped serving" reason="scrub of' in node.log()
+    assert f"scrub of {path}" in node.log()  # on a slow machine, before the node has finished starting
     restarted = node.run_once()
     assert restarted.returncode == EXIT_CORRUPT and "failed to start" in restarted.stderr
 
