@@ -14,7 +14,7 @@
 #include "client/cli/core/command.h"
 
 /* Waits until every witness has all changes so far, for at most @timeout_ms. Returns whether they
- * have. If not, @err says which does not. Returns early if that one keeps failing. */
+ * have. If not, @err names one that does not. Returns early if that one keeps failing. */
 bool witness_wait(struct sr_remote *remote, uint64_t timeout_ms, struct sr_err *err);
 /* Prints that error, and returns the exit code. */
 int witness_fail(const struct sr_remote *remote, const struct sr_err *err);

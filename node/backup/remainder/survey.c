@@ -60,8 +60,8 @@ struct survey {
     size_t count;
     uint64_t deleted_keys_of[SR_SUPERSEDED_MAX];
     size_t deleted_count;
-    bool is_checked;       /* whether a deletion is safe */
-    struct sr_err refusal; /* the result of that */
+    bool is_checked;         /* whether a deletion is safe */
+    struct sr_err rejection; /* the result of that */
     bool must_retry;
 };
 
@@ -226,10 +226,10 @@ static int delete_inherited(struct survey *survey, struct sr_superseded *cluster
     const struct sr_survey_task *task = survey->task;
     if (!survey->is_checked) {
         survey->is_checked = true;
-        (void)check_deletion(survey, &survey->refusal);
+        (void)check_deletion(survey, &survey->rejection);
     }
-    if (survey->refusal.status != SR_OK) {
-        *err = survey->refusal;
+    if (survey->rejection.status != SR_OK) {
+        *err = survey->rejection;
         return err->status;
     }
     if (cluster->entry.has_keys) {
@@ -267,7 +267,7 @@ static int review(struct survey *survey, struct sr_superseded *cluster, struct s
         set_error(cluster, cause.text);
     }
     /* The deletion may have failed in its own listing, and left the entry incomplete. */
-    return survey->refusal.status != SR_OK
+    return survey->rejection.status != SR_OK
                ? SR_OK
                : sr_superseded_list(survey->task, survey->catalog, cluster, err);
 }

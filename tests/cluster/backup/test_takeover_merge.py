@@ -261,4 +261,4 @@ def test_a_successor_that_no_takeover_key_has_signed_adds_no_user(site):
     back_up_changes(second)
     second.nodes[0].kill()
     site.key = listed_key
-    assert_adds_no_user(site, second.nodes[0].stored_cluster_id(), SERVED_SINCE)
+    assert_adds_no_user(site, second.nodes[0].stored_cluster_id(), SERVED_SINCE, "which no known takeover key has signed")

@@ -66,10 +66,11 @@ def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_othe
     fail_over(regions)
     holders = record_wipes(cluster)
     purge = "purge", "later", "--reason", "misfiled", "--json"
-    abandoned = json.loads(cluster.strongroom(*purge).stdout)["pending_id"]
+    inherited = json.loads(cluster.strongroom(*purge).stdout)["pending_id"]
     undo_promotion(regions, primary, standby)
     assert status(primary).state.clock_id > clock
-    assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] > abandoned
+    assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] == inherited
+    assert json.loads(cluster.strongroom("purge", "other", *purge[2:]).stdout)["pending_id"] > inherited
     assert holders == [("cluster", ""), ("member", primary.name)]
     assert record_wipes(cluster) == [("cluster", ""), ("cluster", ""), ("member", primary.name), ("member", standby.name)]
 
