@@ -52,7 +52,7 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
         api_pending_fail(api, pending, SR_API_NO_SPACE);
         return false;
     }
-    if (api_audit_is_on(api) || api->env->audit.enabled) {
+    if (api_audit_is_on(api) || api->env->policy->audit.enabled) {
         api_audit_fill_client(call, command);
     }
     api_fill_caller(api, call, caller);

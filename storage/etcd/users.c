@@ -56,7 +56,8 @@ static int write_auth_bucket(struct sr_bolt_writer *writer, const Strongroom__Au
                       : root_can_log_in ? AUTH_ENABLED
                                         : AUTH_ENABLED_EXCEPT_IN_ETCD;
     uint8_t revision[8];
-    sr_put_u64(revision, state->revision);
+    /* A cluster that never had users has no auth state, and etcd's auth revision starts at 1. */
+    sr_put_u64(revision, state->revision > 0 ? state->revision : 1);
     SR_TRY(sr_bolt_writer_add(writer, sr_bytes_of(ENABLED), (struct sr_bytes){&enabled, 1}, err));
     return sr_bolt_writer_add(writer, sr_bytes_of(REVISION),
                               (struct sr_bytes){revision, sizeof(revision)}, err);

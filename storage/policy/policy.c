@@ -178,19 +178,6 @@ bool sr_policy_allows_region(const struct sr_policy *policy, const char *region)
            sr_policy_lists(backup->allowed_regions, backup->allowed_regions_count, region);
 }
 
-Strongroom__LoginPolicy sr_policy_login_rules(const struct sr_policy *policy)
-{
-    Strongroom__LoginPolicy rules = STRONGROOM__LOGIN_POLICY__INIT;
-    rules.required = policy->auth.required;
-    rules.password_min_length = policy->auth.password_min_length;
-    rules.password_min_classes = policy->auth.password_min_classes;
-    rules.max_login_attempts = policy->auth.max_login_attempts;
-    rules.lockout_duration_ms = policy->auth.lockout_duration_ms;
-    rules.token_idle_timeout_ms = policy->auth.token_idle_timeout_ms;
-    rules.token_max_age_ms = policy->auth.token_max_age_ms;
-    return rules;
-}
-
 Strongroom__V1__AuditPolicy sr_policy_audit(const struct sr_policy *policy)
 {
     Strongroom__V1__AuditPolicy audit = STRONGROOM__V1__AUDIT_POLICY__INIT;

@@ -9,7 +9,6 @@
 
 #include "proto/audit.pb-c.h"
 #include "proto/policy.pb-c.h"
-#include "proto/users.pb-c.h"
 #include "storage/policy/backup.h"
 #include "storage/policy/schema.h"
 
@@ -24,6 +23,19 @@ struct sr_dictionary_rule {
 struct sr_retention_rule {
     char *keys;         /* a pattern */
     uint64_t period_ms; /* from a subject's last write until it is due for erasure */
+};
+
+/* The section `auth` of the policy. */
+struct sr_login_rules {
+    bool required;                    /* authentication is always on (decision 0083) */
+    bool client_certificate_optional; /* client_certificates is "optional", not "required" */
+    unsigned password_min_length;     /* in characters; 0: no minimum */
+    unsigned password_min_classes;    /* out of lowercase, uppercase, digits, and others */
+    unsigned max_login_attempts;      /* consecutive failures before a lockout; 0: no lockout */
+    uint64_t lockout_duration_ms;
+    uint64_t token_idle_timeout_ms; /* an unused token expires after this */
+    uint64_t token_max_age_ms;      /* any token expires after this */
+    uint64_t max_staleness_ms;      /* of the permissions that authorize a call */
 };
 
 struct sr_policy {
@@ -61,17 +73,7 @@ struct sr_policy {
         struct sr_retention_rule *retention;
         unsigned retention_count;
     } storage;
-    struct {
-        bool required;                    /* authentication is always on (decision 0083) */
-        bool client_certificate_optional; /* client_certificates is "optional", not "required" */
-        unsigned password_min_length;
-        unsigned password_min_classes;
-        unsigned max_login_attempts; /* 0: no lockout */
-        uint64_t lockout_duration_ms;
-        uint64_t token_idle_timeout_ms;
-        uint64_t token_max_age_ms;
-        uint64_t max_staleness_ms;
-    } auth;
+    struct sr_login_rules auth;
     struct {
         bool enabled;
         char **read_prefixes;
@@ -107,9 +109,7 @@ bool sr_policy_lists(char *const *names, size_t count, const char *name);
 bool sr_policy_lists_administrator(const struct sr_policy *policy, const char *name);
 /* Whether backup.allowed_regions permits a member in @region. True if there is no such list. */
 bool sr_policy_allows_region(const struct sr_policy *policy, const char *region);
-/* Return the parts of @policy that the users record and the audit state have. They borrow from it.
- */
-Strongroom__LoginPolicy sr_policy_login_rules(const struct sr_policy *policy);
+/* Returns the part of @policy that the audit state has. It borrows from @policy. */
 Strongroom__V1__AuditPolicy sr_policy_audit(const struct sr_policy *policy);
 
 #endif

@@ -184,7 +184,7 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         SR_TRY(sr_blob_apply(&change, command->blob, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
-        SR_TRY(sr_audit_execute(store, command->audit, &outcome->error, err));
+        SR_TRY(sr_audit_execute(store, command->audit, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         SR_TRY(sr_users_apply(store, store->apply_context->hash, command->auth, command->wall_ms,

@@ -13,6 +13,7 @@ static const char events[] =
     "range,range_stream,watch,repeated,history.list,import,restore,restore.delete,restore.merge,"
     "blob.read,"
     "index.create,index.drop,index.find,"
+    "audit.replace,auth.policy,"
     "audit.left_out,audit.read,backup.create,cluster.drain,lease.lease_time_to_live,"
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"
     "maintenance.hash_kv,maintenance.move_leader,maintenance.snapshot,node.attach,"

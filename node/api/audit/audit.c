@@ -144,13 +144,13 @@ static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes k
 static bool covers(struct sr_api *api, const struct sr_buf *keys)
 {
     const Strongroom__V1__AuditPolicy *policy = api_audit_state(api)->policy;
+    Strongroom__V1__AuditPolicy initial = sr_policy_audit(api->env->policy);
     struct sr_reader reader = sr_reader_of(keys->data, keys->size);
     struct sr_audit_key key;
     for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
         struct sr_bytes one = {keys->data + at, reader.offset - at};
         if ((key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) &&
-            (touches(policy, one) ||
-             (api->policy.version == 0 && touches(&api->env->audit, one)))) {
+            (touches(policy, one) || (api->policy.version == 0 && touches(&initial, one)))) {
             return true;
         }
     }
@@ -265,7 +265,7 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
     bool is_on = api_audit_is_on(api);
     /* Auditing has not started, or this node has not applied that yet since it restarted. */
-    if (!is_on && api->policy.version == 0 && api->env->audit.n_read_prefixes > 0 &&
+    if (!is_on && api->policy.version == 0 && api->env->policy->audit.read_prefixes_count > 0 &&
         observes_audited_keys(api, message)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be audited, but auditing has not started: try "

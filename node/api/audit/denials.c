@@ -72,7 +72,8 @@ static bool charge_entry(struct sr_api *api, const struct sr_call *call, const c
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
 {
     return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_listed_admin(api, call) ||
-           (api->env->administrator_count == 0 && api_permits_root(api, call) == SR_API_NONE) ||
+           (api->env->policy->cluster.administrators_count == 0 &&
+            api_permits_root(api, call) == SR_API_NONE) ||
            charge_entry(api, call, "space");
 }
 

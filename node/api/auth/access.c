@@ -33,30 +33,14 @@ static const struct sr_bytes all_keys = {(const uint8_t *)"", 1};
 
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 
-const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api)
-{
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
-    return auth_state->policy != NULL ? auth_state->policy : &api->env->login_rules;
-}
-
-char *const *api_administrators(const struct sr_api *api, size_t *ret_count)
-{
-    const struct sr_policy *policy = &api->policy.policy;
-    bool is_initial = api->policy.version == 0;
-    *ret_count = is_initial ? api->env->administrator_count : policy->cluster.administrators_count;
-    return is_initial ? api->env->administrators : policy->cluster.administrators;
-}
-
 static bool lists_administrators(const struct sr_api *api)
 {
-    size_t count = 0;
-    (void)api_administrators(api, &count);
-    return count > 0;
+    return api_policy(api)->cluster.administrators_count > 0;
 }
 
 bool api_awaits_authentication(const struct sr_api *api)
 {
-    return api->policy.version == 0 && api->env->login_rules.required;
+    return api->policy.version == 0 && api->env->policy->auth.required;
 }
 
 /* The policy is read first. Otherwise it could be the one that enables authentication, while the
@@ -85,7 +69,7 @@ bool api_access_has_rules(struct sr_api *api)
 
 bool api_access_is_stale(struct sr_api *api)
 {
-    uint64_t max_ms = api->env->max_staleness_ms;
+    uint64_t max_ms = api->env->policy->auth.max_staleness_ms;
     return max_ms > 0 && api_access_has_rules(api) &&
            (api->confirmed_ms == 0 || sr_clock_boot_ms() - api->confirmed_ms > max_ms);
 }
@@ -100,7 +84,7 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
 bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,
                           uint64_t now_ms)
 {
-    const Strongroom__LoginPolicy *rules = api_login_rules(api);
+    const struct sr_login_rules *rules = &api_policy(api)->auth;
     return time_since(session->used_ms, now_ms) <= rules->token_idle_timeout_ms &&
            time_since(session->record->login_ms, now_ms) <= rules->token_max_age_ms;
 }
@@ -300,9 +284,7 @@ void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom_
 
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
 {
-    size_t count = 0;
-    char *const *names = api_administrators(api, &count);
-    return sr_policy_lists(names, count, call->actor) &&
+    return sr_policy_lists_administrator(api_policy(api), call->actor) &&
            !sr_policy_cache_revokes(&api->policy, call->revocation_id);
 }
 

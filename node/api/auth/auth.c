@@ -41,6 +41,17 @@ static void handle_auth_change(struct sr_api *api, struct sr_call *call, Protobu
     auth_propose(api, call, &change);
 }
 
+/* Apply rejects this if the policy requires authentication. After a restore with --new-policy,
+ * authentication can be enabled before the state has a policy, so the initial one decides here. */
+static void handle_auth_disable(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    if (api_awaits_authentication(api)) {
+        sr_call_fail_api(call, SR_API_AUTH_REQUIRED);
+        return;
+    }
+    handle_auth_change(api, call, message);
+}
+
 static void handle_user_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__UserUnlockRequest *request =
@@ -279,7 +290,8 @@ static void handle_user_password(struct sr_api *api, struct sr_call *call,
         propose_hash(api, call, &request, empty);
     } else if ((*request.password)[0] == 0 && (*request.hash)[0] != 0) {
         import_bcrypt(api, call, &request);
-    } else if (!sr_password_validate(api_login_rules(api), request.user, *request.password, text)) {
+    } else if (!sr_password_validate(&api_policy(api)->auth, request.user, *request.password,
+                                     text)) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
     } else {
         api_password_submit(api, call, request.user, *request.password, NULL, 0, &ops);
@@ -311,7 +323,7 @@ static const struct api_method methods[] = {
     {"/etcdserverpb.Auth/AuthEnable", &etcdserverpb__auth_enable_request__descriptor,
      handle_auth_change, .flags = ROOT, .audit_name = "auth.enable"},
     {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
-     handle_auth_change, .flags = ROOT, .audit_name = "auth.disable"},
+     handle_auth_disable, .flags = ROOT, .audit_name = "auth.disable"},
     {"/etcdserverpb.Auth/AuthStatus", &etcdserverpb__auth_status_request__descriptor,
      handle_auth_status, .flags = OPEN | LINEARIZABLE},
     {"/etcdserverpb.Auth/UserAdd", &etcdserverpb__auth_user_add_request__descriptor,

@@ -91,13 +91,8 @@ enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call);
 /* Describes the caller for a command. */
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret);
-/* Returns cluster.administrators, and their number in @ret_count. If there are none, all may
- * administer the cluster. */
-char *const *api_administrators(const struct sr_api *api, size_t *ret_count);
 /* Whether the initial policy requires authentication, but the state has no policy yet. */
 bool api_awaits_authentication(const struct sr_api *api);
-/* Returns the login rules of the cluster's policy, or of the initial one until there is one. */
-const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api);
 /* Whether @session is still valid. @now_ms is wall-clock time. */
 bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,
                           uint64_t now_ms);

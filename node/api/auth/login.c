@@ -173,7 +173,7 @@ static bool is_token_fresh(const struct sr_api *api, uint64_t number)
     hash_token(api, number, hash);
     struct sr_user_session *session = sr_access_session(api_access(api), hash);
     if (session == NULL || !api_session_is_valid(api, session, now_ms) ||
-        now_ms > session->record->login_ms + api_login_rules(api)->token_max_age_ms / 2) {
+        now_ms > session->record->login_ms + api_policy(api)->auth.token_max_age_ms / 2) {
         return false;
     }
     session->used_ms = now_ms > session->used_ms ? now_ms : session->used_ms;
@@ -265,7 +265,7 @@ static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRe
         return false;
     }
     /* A user with a longer name has no password. */
-    if (api_login_rules(api)->max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
+    if (api_policy(api)->auth.max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
         memcpy(api_auth(api)->logins->uncounted, user, strlen(user) + 1);
         (void)flush_failure(api);
     }
@@ -275,7 +275,7 @@ static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRe
 /* NULL: the user does not exist, or is locked out. */
 static const Strongroom__User *unlocked_user(struct sr_api *api, const char *name)
 {
-    return sr_access_is_locked(api_access(api), name, sr_clock_wall_ms())
+    return sr_access_is_locked(api_access(api), &api_policy(api)->auth, name, sr_clock_wall_ms())
                ? NULL
                : sr_access_user(api_access(api), name);
 }

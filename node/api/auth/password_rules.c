@@ -95,7 +95,7 @@ static bool is_common(const char *user, const char *password)
     return common;
 }
 
-bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user,
+bool sr_password_validate(const struct sr_login_rules *rules, const char *user,
                           const char *password, char text[SR_PASSWORD_TEXT_MAX])
 {
     if (strlen(password) > SR_PASSWORD_BYTES_MAX) {

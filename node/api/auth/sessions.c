@@ -21,7 +21,7 @@ bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
 /* How stale a token's last use may be on other nodes. */
 static uint64_t lag_max_ms(const struct sr_api *api)
 {
-    uint64_t quarter_ms = api_login_rules(api)->token_idle_timeout_ms / 4;
+    uint64_t quarter_ms = api_policy(api)->auth.token_idle_timeout_ms / 4;
     return quarter_ms < USE_REPORT_MS ? quarter_ms : USE_REPORT_MS;
 }
 
@@ -53,7 +53,7 @@ static void report_uses(struct sr_api *api)
 /* Runs every second, or four times in auth.max_staleness if that is more often. */
 static void confirm_permissions(struct sr_api *api, uint64_t now_ns)
 {
-    uint64_t quarter_ns = api->env->max_staleness_ms * (SECOND_NS / 4000);
+    uint64_t quarter_ns = api->env->policy->auth.max_staleness_ms * (SECOND_NS / 4000);
     uint64_t due_ns =
         api_auth(api)->confirmation_ns + (quarter_ns < SECOND_NS ? quarter_ns : SECOND_NS);
     if (!api_access_has_rules(api) && !api_awaits_authentication(api)) {

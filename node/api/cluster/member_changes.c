@@ -74,8 +74,9 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
     struct sr_zone_member members[SR_MEMBERS_MAX];
     sr_restart_lock_health(membership, progress, count, target, members);
     char reason[SR_RULE_TEXT_MAX];
-    enum sr_rule rule = sr_rules_validate(members, membership->n_members, action, target,
-                                          target_zone, api->env->zone_failure_tolerance, reason);
+    enum sr_rule rule =
+        sr_rules_validate(members, membership->n_members, action, target, target_zone,
+                          (int)api->env->policy->cluster.zone_failure_tolerance, reason);
     if (rule == SR_RULE_NONE) {
         return true;
     }

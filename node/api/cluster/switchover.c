@@ -52,7 +52,8 @@ static enum sr_rule check_rules(const struct sr_api *api, const Strongroom__Memb
         after[i].healthy = before[i].healthy && !has_alarm(membership, member->id);
     }
     return sr_rules_validate_switchover(before, after, membership->n_members,
-                                        api->env->zone_failure_tolerance, reason);
+                                        (int)api->env->policy->cluster.zone_failure_tolerance,
+                                        reason);
 }
 
 static void reject(struct sr_call *call, const char *reason)

@@ -282,8 +282,7 @@ struct sr_api {
     size_t identity_size;
     /* This node has applied all that was committed before this sr_clock_boot_ms; 0: unknown. */
     uint64_t confirmed_ms;
-    /* The cluster's policy as of the last api_access_refresh. While there is none, the initial
-     * policy in the environment applies. */
+    /* The cluster's policy as of the last api_access_refresh. Read it with api_policy. */
     struct sr_policy_cache policy;
     bool has_own_entry; /* see api_is_joining */
 
@@ -324,6 +323,13 @@ struct sr_api {
     struct sr_list subrequests;
     struct sr_list ready_subrequests;
 };
+
+/* Returns the cluster's policy, or the initial one until the state has one. It is valid until the
+ * next api_access_refresh. */
+static inline const struct sr_policy *api_policy(const struct sr_api *api)
+{
+    return api->policy.version > 0 ? &api->policy.policy : api->env->policy;
+}
 
 /* Returns what @service's open returned on this loop. */
 static inline void *api_state(const struct sr_api *api, const struct api_service *service)

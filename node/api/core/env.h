@@ -7,9 +7,7 @@
 
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/progress.h"
-#include "proto/audit.pb-c.h"
 #include "proto/promotion.pb-c.h"
-#include "proto/users.pb-c.h"
 #include "storage/mvcc/store.h"
 
 struct Strongroom__V1__Finding;
@@ -18,6 +16,7 @@ struct sr_backup_scheduler_view;
 struct sr_config;
 struct sr_config_changes;
 struct sr_failover_call;
+struct sr_policy;
 struct sr_rpc_page;
 
 /* Shared by all loops, and must outlive them. Callbacks are thread-safe. */
@@ -31,16 +30,12 @@ struct sr_api_env {
     struct sr_store *store;
     struct sr_consensus *consensus;
     unsigned request_timeout_ms;
-    size_t request_bytes_max; /* 0: SR_REQUEST_BYTES_MAX */
-    /* Like login_rules and audit, these apply only until the state has a policy. */
-    char *const *administrators;
-    size_t administrator_count;
-    bool has_joined; /* the node is not an initial member, so they never authorize a call */
+    /* The policy that the node follows, which is the initial one until the state has one. It can
+     * lag behind the state by one round of the controller, so administrators and login rules come
+     * from api_policy. */
+    const struct sr_policy *policy;
+    bool has_joined; /* not an initial member, so the initial policy never authorizes a call */
     struct sr_passwords *passwords;
-    uint64_t max_staleness_ms; /* of the permissions that authorize a call; 0: unlimited */
-    Strongroom__LoginPolicy login_rules;
-    Strongroom__V1__AuditPolicy audit;
-    int zone_failure_tolerance; /* membership changes must preserve it */
     /* Gets the replication progress that the leader reported @ret_age_ms ago. Returns the number of
      * members, or 0 if unknown. If NULL, no safety rules are applied. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],

@@ -96,7 +96,7 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
         return NULL;
     }
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
-                                               api->env->request_bytes_max);
+                                               api->env->policy->client.max_request_bytes);
     if (error == SR_API_NONE && !api->hooks->encode(api, pending, command)) {
         return NULL;
     }

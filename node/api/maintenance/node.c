@@ -36,7 +36,8 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
     }
     response.ports = pointers;
     response.n_ports = SR_PORT_COUNT;
-    response.administrators = sr_unconst(api_administrators(api, &response.n_administrators));
+    response.administrators = api_policy(api)->cluster.administrators;
+    response.n_administrators = api_policy(api)->cluster.administrators_count;
     api_reply(api, call, 0, &response.base);
     sr_arena_close(&arena);
 }
@@ -68,8 +69,7 @@ static size_t list_addresses(const Strongroom__Membership *membership, struct ad
 /* Uses only the certificate and this node's copy of the policy, because a login needs a quorum. */
 static bool can_seal(const struct sr_api *api, const struct sr_call *call)
 {
-    const struct sr_policy *policy =
-        api->policy.version > 0 ? &api->policy.policy : &api->env->config->policy;
+    const struct sr_policy *policy = api_policy(api);
     return policy->cluster.sealers_count == 0
                ? api_is_listed_admin(api, call)
                : sr_policy_lists(policy->cluster.sealers, policy->cluster.sealers_count,

@@ -53,9 +53,17 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
 /* Returns the salt key, valid until the audit state changes. */
 const uint8_t *sr_audit_salt_key(struct sr_store *store);
 
-/* Execute @command. */
+/* Records further entries under @requested, which comes from a valid policy. Call it between
+ * sr_audit_before and sr_audit_after: it describes the entry audit.replace, or skips the entry if
+ * nothing changes. @random becomes the salt key if there is none yet. @max_staleness_ms is how long
+ * a node may still use the previous settings. */
+int sr_audit_set_policy(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested,
+                        const uint8_t random[SR_AUDIT_SALT_KEY_BYTES], uint64_t max_staleness_ms,
+                        struct sr_err *err);
+
+/* Executes @command. One that is invalid or outdated changes nothing. */
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
-                     enum sr_api_error *ret_error, struct sr_err *err);
+                     struct sr_err *err);
 
 /* Reassigns the audit state to this cluster, and returns the previous one in @ret_cluster_id. If
  * there was no state (0), creates one with a random salt key. Not for apply, which must be

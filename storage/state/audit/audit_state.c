@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Maintains the replicated audit state and applies the commands that change it: policy updates,
- * pruning, and moving entries to backup targets.
+ * Maintains the replicated audit state: the settings under which entries are recorded, and
+ * which entries were pruned or moved to backup targets.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -120,15 +121,6 @@ void sr_audit_update_metrics(struct sr_store *store)
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
 }
 
-static bool is_within_limits(const Strongroom__V1__AuditPolicy *policy)
-{
-    bool fits = policy->n_read_prefixes <= SR_AUDIT_READS_MAX;
-    for (size_t i = 0; fits && i < policy->n_read_prefixes; i++) {
-        fits = strlen(policy->read_prefixes[i]) <= SR_AUDIT_PREFIX_BYTES_MAX;
-    }
-    return fits;
-}
-
 /* From this, a reader knows what was recorded before the entry (decision 0132). */
 static void describe_previous(struct sr_audit_context *audit,
                               const Strongroom__V1__AuditPolicy *policy)
@@ -140,25 +132,32 @@ static void describe_previous(struct sr_audit_context *audit,
     }
 }
 
-static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
-                      const Strongroom__V1__AuditPolicy *requested, enum sr_api_error *ret_error,
-                      struct sr_err *err)
+int sr_audit_set_policy(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested,
+                        const uint8_t random[SR_AUDIT_SALT_KEY_BYTES], uint64_t max_staleness_ms,
+                        struct sr_err *err)
 {
+    static const char operation[] = "audit.replace";
     struct sr_audit_context *audit = &store->apply_context->audit;
+    SR_SHARED const Strongroom__V1__AuditState *state =
+        sr_system_record_current(store, SR_SYSTEM_AUDIT);
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
     policy = requested->enabled ? *requested : policy;
-    if (!is_within_limits(&policy)) {
-        *ret_error = SR_API_REQUEST_TOO_LARGE;
-    }
-    audit->skip_entry = *ret_error != SR_API_NONE || is_same_policy(next.policy, &policy);
+    audit->skip_entry = is_same_policy(state->policy, &policy);
     if (audit->skip_entry) {
         return SR_OK;
     }
+    sr_buf_append(&audit->description.operation, operation, strlen(operation));
     if (!policy.enabled) {
         sr_audit_detail(&audit->description, "enabled", "0");
     }
     sr_audit_describe(&audit->description, &policy.base);
-    describe_previous(audit, next.policy);
+    describe_previous(audit, state->policy);
+    sr_audit_detail(&audit->description, "max_staleness_ms", "%" PRIu64, max_staleness_ms);
+
+    Strongroom__V1__AuditState next = *state;
+    if (next.salt_key.len == 0) {
+        next.salt_key = sr_binary_from((struct sr_bytes){random, SR_AUDIT_SALT_KEY_BYTES});
+    }
     next.policy = &policy;
     next.policy_epoch = next.epoch + 1;
     next.expired = 0; /* it was computed for a different retention */
@@ -301,26 +300,13 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
 }
 
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
-                     enum sr_api_error *ret_error, struct sr_err *err)
+                     struct sr_err *err)
 {
-    if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
-        return SR_OK;
+    bool is_move = command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
+    if (!is_move && command->change_case != STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
+        return SR_OK; /* an event has no effect besides its entry */
     }
     SR_SHARED const Strongroom__V1__AuditState *state =
         sr_system_record_current(store, SR_SYSTEM_AUDIT);
-    int status = SR_OK;
-    if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        SR_TRY(apply_prune_record(store, state, command->prune, false, err));
-    } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
-        SR_TRY(apply_prune_record(store, state, command->move, true, err));
-    } else {
-        Strongroom__V1__AuditState next = *state;
-        if (next.salt_key.len == 0 && command->random.len == SR_AUDIT_SALT_KEY_BYTES) {
-            next.salt_key = command->random;
-        }
-        status = set_policy(store, next, command->replace, ret_error, err);
-        sr_audit_detail(&store->apply_context->audit.description, "max_staleness_ms", "%llu",
-                        (unsigned long long)command->max_staleness_ms);
-    }
-    return status;
+    return apply_prune_record(store, state, is_move ? command->move : command->prune, is_move, err);
 }

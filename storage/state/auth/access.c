@@ -11,6 +11,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/policy/policy.h"
 #include "storage/state/auth/key_ranges.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/users_command.h"
@@ -251,11 +252,11 @@ bool sr_access_has_failed(const struct sr_access *access, const char *user)
     return find_failed(access, user) != NULL;
 }
 
-bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms)
+bool sr_access_is_locked(const struct sr_access *access, const struct sr_login_rules *rules,
+                         const char *user, uint64_t now_ms)
 {
-    const Strongroom__LoginPolicy *rules = access->users->policy;
     const Strongroom__FailedLogins *failed = find_failed(access, user);
-    return rules != NULL && rules->max_login_attempts > 0 && failed != NULL &&
+    return rules->max_login_attempts > 0 && failed != NULL &&
            failed->count >= rules->max_login_attempts &&
            (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_duration_ms);
 }

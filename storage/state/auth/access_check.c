@@ -124,8 +124,7 @@ static bool is_login(const Strongroom__AuthChange *command)
 {
     return command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
            command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN ||
-           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
-           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
 }
 
 static bool is_for_administrators(const Strongroom__Command *command)

@@ -37,7 +37,7 @@ static bool is_of_user(const Strongroom__Session *session, const void *arg)
 }
 
 struct expiry_check {
-    const Strongroom__LoginPolicy *rules;
+    const struct sr_login_rules *rules;
     uint64_t wall_ms;
 };
 
@@ -82,7 +82,7 @@ static size_t find_failed(const Strongroom__SessionState *record, const char *us
     return at;
 }
 
-static bool is_locked(const Strongroom__SessionState *record, const Strongroom__LoginPolicy *rules,
+static bool is_locked(const Strongroom__SessionState *record, const struct sr_login_rules *rules,
                       const char *user, uint64_t wall_ms)
 {
     size_t at = find_failed(record, user);
@@ -92,7 +92,8 @@ static bool is_locked(const Strongroom__SessionState *record, const Strongroom__
 }
 
 static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState *record,
-                                const Strongroom__AuthState *users, const Strongroom__Login *login,
+                                const Strongroom__AuthState *users,
+                                const struct sr_login_rules *rules, const Strongroom__Login *login,
                                 uint64_t wall_ms)
 {
     bool found = false;
@@ -107,14 +108,13 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
     if (users->users[at]->hash[0] == 0) {
         return SR_API_AUTHENTICATION_FAILED; /* forged by a member: the user has no password */
     }
-    if (is_locked(record, users->policy, login->user, wall_ms)) {
+    if (is_locked(record, rules, login->user, wall_ms)) {
         return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
     }
-    if (users->policy != NULL) {
+    if (rules != NULL) {
         uint64_t earliest_ms = time_since(login->clock_lead_ms, wall_ms);
-        (void)remove_sessions(
-            record, is_long_expired,
-            &(struct expiry_check){.rules = users->policy, .wall_ms = earliest_ms});
+        (void)remove_sessions(record, is_long_expired,
+                              &(struct expiry_check){.rules = rules, .wall_ms = earliest_ms});
     }
     evict_oldest_session(record, login->user);
     Strongroom__Session *session = sr_arena_alloc(arena, sizeof(*session));
@@ -166,9 +166,9 @@ static bool clear_failed(Strongroom__SessionState *record, const char *user)
 /* Counts a failed login. Failures during a lockout are not counted, so continued guessing neither
  * extends it nor causes writes. The count restarts once the lockout has expired. */
 static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *record,
-                         const Strongroom__AuthState *users, char *user, uint64_t wall_ms)
+                         const Strongroom__AuthState *users, const struct sr_login_rules *rules,
+                         char *user, uint64_t wall_ms)
 {
-    const Strongroom__LoginPolicy *rules = users->policy;
     bool found = false;
     (void)sr_users_find(users, user, &found);
     /* A user with a longer name has no password to guess, and would make the record too large. */
@@ -260,6 +260,7 @@ static const char *invalidated_user(const Strongroom__AuthChange *command)
 
 enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
                                       const Strongroom__AuthState *users,
+                                      const struct sr_login_rules *rules,
                                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                                       bool *ret_changed)
 {
@@ -271,14 +272,14 @@ enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__Sessio
         changed = remove_sessions(record, is_of_user, NULL);
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN:
-        error = log_in(arena, record, users, command->login, wall_ms);
+        error = log_in(arena, record, users, rules, command->login, wall_ms);
         changed = error == SR_API_NONE;
         if (changed) {
             (void)clear_failed(record, command->login->user);
         }
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN:
-        changed = count_failed(arena, record, users, command->failed_login, wall_ms);
+        changed = count_failed(arena, record, users, rules, command->failed_login, wall_ms);
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_USES:
         changed = record_uses(record, command->uses);

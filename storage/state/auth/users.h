@@ -20,6 +20,7 @@
 #define SR_SESSION_TOKEN_BYTES 32     /* SHA-256 of a token */
 
 struct sr_access;
+struct sr_login_rules;
 struct sr_system_record;
 
 enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE, SR_RIGHT_ERASE };
@@ -51,11 +52,11 @@ struct sr_user_session *sr_access_session(const struct sr_access *access,
                                           const uint8_t token_sha256[SR_SESSION_TOKEN_BYTES]);
 /* Returns all sessions, sorted by id. */
 const struct sr_user_session *sr_access_sessions(const struct sr_access *access, size_t *ret_count);
-bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b);
 /* Whether the last login of @user has failed. */
 bool sr_access_has_failed(const struct sr_access *access, const char *user);
-/* Whether @user is locked out at wall time @now_ms. */
-bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms);
+/* Whether @user is locked out under @rules at wall time @now_ms. */
+bool sr_access_is_locked(const struct sr_access *access, const struct sr_login_rules *rules,
+                         const char *user, uint64_t now_ms);
 
 /* The role that permits Compact. Only its name counts; it needs no permissions on keys. */
 #define SR_ROLE_COMPACT "compact"

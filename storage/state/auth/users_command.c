@@ -309,21 +309,9 @@ static enum sr_api_error change_rule(struct sr_arena *arena, const Strongroom__A
     return *ret_changed || !request->revoke ? SR_API_NONE : SR_API_PERMISSION_NOT_GRANTED;
 }
 
-/* ---- Dispatch ---- */
+/* ---- Authentication ---- */
 
-bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b)
-{
-    return a != NULL && b != NULL && a->password_min_length == b->password_min_length &&
-           a->password_min_classes == b->password_min_classes &&
-           a->max_login_attempts == b->max_login_attempts &&
-           a->lockout_duration_ms == b->lockout_duration_ms &&
-           a->token_idle_timeout_ms == b->token_idle_timeout_ms &&
-           a->token_max_age_ms == b->token_max_age_ms && a->required == b->required;
-}
-
-/* Enable authentication, and first create the user root or grant it its role if necessary. A new
- * root has no password yet, so only a certificate with that name is accepted for it. */
-static void enable_with_root(struct sr_arena *arena, Strongroom__AuthState *record)
+void sr_users_enable_with_root(struct sr_arena *arena, Strongroom__AuthState *record)
 {
     static char root[] = SR_ROOT;
     Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
@@ -332,26 +320,15 @@ static void enable_with_root(struct sr_arena *arena, Strongroom__AuthState *reco
     add.name = grant.user = grant.role = root;
     (void)add_user(arena, record, &add, &changed); /* it may exist */
     sr_check(grant_role(arena, record, &grant, &changed) == SR_API_NONE);
-    record->revision += changed;
+    record->revision += changed; /* etcd does not count the enabling itself */
+    record->epoch++;
     record->enabled = true;
 }
 
-static enum sr_api_error set_rules(struct sr_arena *arena, Strongroom__AuthState *record,
-                                   Strongroom__LoginPolicy *rules, bool *ret_changed)
+static enum sr_api_error disable(Strongroom__AuthState *record, const struct sr_login_rules *rules,
+                                 bool *ret_changed)
 {
-    *ret_changed = !sr_login_rules_equal(record->policy, rules);
-    record->policy = rules;
-    if (rules->required && !record->enabled) {
-        enable_with_root(arena, record);
-        *ret_changed = true;
-    }
-    record->revision -= *ret_changed; /* etcd has no such rules, and does not count them */
-    return SR_API_NONE;
-}
-
-static enum sr_api_error disable(Strongroom__AuthState *record, bool *ret_changed)
-{
-    if (record->policy != NULL && record->policy->required) {
+    if (rules != NULL && rules->required) {
         return SR_API_AUTH_REQUIRED;
     }
     *ret_changed = record->enabled;
@@ -359,14 +336,17 @@ static enum sr_api_error disable(Strongroom__AuthState *record, bool *ret_change
     return SR_API_NONE;
 }
 
+/* ---- Dispatch ---- */
+
 static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState *record,
+                                  const struct sr_login_rules *rules,
                                   const Strongroom__AuthChange *command, bool *ret_changed)
 {
     switch (command->change_case) {
     case STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE:
         return enable(record, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
-        return disable(record, ret_changed);
+        return disable(record, rules, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD:
         return add_user(arena, record, command->user_add, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE:
@@ -387,19 +367,17 @@ static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState 
         return revoke_permission(record, command->role_revoke, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE:
         return change_rule(arena, record, command->role_rule, ret_changed);
-    case STRONGROOM__AUTH_CHANGE__CHANGE_POLICY:
-        return set_rules(arena, record, command->policy, ret_changed);
     default:
         return SR_API_NONE; /* affects only the sessions */
     }
 }
 
 enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
+                                   const struct sr_login_rules *rules,
                                    const Strongroom__AuthChange *command, bool *ret_changed)
 {
-    record->revision = record->epoch == 0 ? 1 : record->revision;
     *ret_changed = false;
-    enum sr_api_error error = dispatch(arena, record, command, ret_changed);
+    enum sr_api_error error = dispatch(arena, record, rules, command, ret_changed);
     if (*ret_changed) {
         record->epoch++;
         record->revision++;

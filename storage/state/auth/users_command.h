@@ -12,16 +12,24 @@
 #include "base/alloc.h"
 #include "proto/api_error.h"
 #include "proto/users.pb-c.h"
+#include "storage/policy/policy.h"
 
 /* Applies @command to @record. *ret_changed reports whether anything changed; only then can epoch
  * and revision advance. Returns the same client error as etcd, in which case nothing has
- * changed. */
+ * changed. @rules is NULL while the cluster has no policy. */
 enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
+                                   const struct sr_login_rules *rules,
                                    const Strongroom__AuthChange *command, bool *ret_changed);
+/* Enables authentication in @record, where it is disabled, and advances the epoch. First creates
+ * the user root, or grants it its role, if necessary. A new root has no password yet, so only a
+ * certificate with that name is accepted for it. */
+void sr_users_enable_with_root(struct sr_arena *arena, Strongroom__AuthState *record);
 
-/* The same for sessions. @users is the state after @command, and @wall_ms is its timestamp. */
+/* Like sr_users_execute, for sessions. @users is the state after @command, and @wall_ms is its
+ * timestamp. */
 enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
                                       const Strongroom__AuthState *users,
+                                      const struct sr_login_rules *rules,
                                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                                       bool *ret_changed);
 /* For a takeover that replaces the users @before by @after, without their commands: removes the

@@ -12,6 +12,7 @@
 #include "proto/message.h"
 #include "storage/state/auth/users_command.h"
 #include "storage/state/control/stamp.h"
+#include "storage/state/policy/policy_state.h"
 
 /* Unpacks @system_record into @arena; NULL yields an empty state. Returns NULL if it is
  * malformed. */
@@ -99,6 +100,9 @@ Strongroom__AuthState *sr_users_state_copy(const struct sr_store *store, struct 
     Strongroom__AuthState *users = unpack_record(arena, &strongroom__auth_state__descriptor,
                                                  store->system_records[SR_SYSTEM_USERS]);
     sr_check(users != NULL); /* validated when it was installed */
+    if (users->epoch == 0) {
+        users->revision = 1; /* there is no record yet, and etcd's auth revision starts at 1 */
+    }
     return users;
 }
 
@@ -130,6 +134,23 @@ int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
     return sr_users_state_install(store, hash, users, err);
 }
 
+static bool is_too_large(const Strongroom__AuthState *users)
+{
+    return protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX;
+}
+
+int sr_users_require_authentication(struct sr_store *store, struct sr_statehash *hash,
+                                    enum sr_api_error *ret_error, struct sr_err *err)
+{
+    sr_check(!sr_users_auth_enabled(store));
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    Strongroom__AuthState *users = sr_users_state_copy(store, &arena);
+    sr_users_enable_with_root(&arena, users);
+    *ret_error = is_too_large(users) ? SR_API_USERS_FULL : SR_API_NONE;
+    return *ret_error == SR_API_NONE ? sr_users_state_install(store, hash, users, err) : SR_OK;
+}
+
 static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct sr_arena *arena,
                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                       enum sr_api_error *ret_error, struct sr_err *err)
@@ -137,17 +158,18 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     Strongroom__AuthState *users = sr_users_state_copy(store, arena);
     Strongroom__SessionState *sessions = unpack_record(
         arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
+    const struct sr_policy *policy = sr_policy_current(store);
+    const struct sr_login_rules *rules = policy != NULL ? &policy->auth : NULL;
     bool users_changed = false;
     bool sessions_changed = false;
     sr_check(sessions != NULL); /* validated when it was installed */
-    *ret_error = sr_users_execute(arena, users, command, &users_changed);
-    if (*ret_error == SR_API_NONE && users_changed &&
-        protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX) {
+    *ret_error = sr_users_execute(arena, users, rules, command, &users_changed);
+    if (*ret_error == SR_API_NONE && users_changed && is_too_large(users)) {
         *ret_error = SR_API_USERS_FULL;
     }
     if (*ret_error == SR_API_NONE) {
         *ret_error =
-            sr_sessions_execute(arena, sessions, users, command, wall_ms, &sessions_changed);
+            sr_sessions_execute(arena, sessions, users, rules, command, wall_ms, &sessions_changed);
     }
     if (*ret_error == SR_API_NONE && users_changed) {
         SR_TRY(sr_users_state_install(store, hash, users, err));

@@ -38,8 +38,14 @@ int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
                            const Strongroom__AuthState *users, bool ends_all_sessions,
                            struct sr_err *err);
 
-/* Apply thread: executes @command, whose timestamp is @wall_ms, as part of the current entry. Fails
- * only if the store fails. */
+/* Apply thread: enables authentication, which must be disabled, as sr_users_enable_with_root does.
+ * With SR_API_USERS_FULL in @ret_error, nothing has changed. Fails only if the store fails. */
+int sr_users_require_authentication(struct sr_store *store, struct sr_statehash *hash,
+                                    enum sr_api_error *ret_error, struct sr_err *err);
+
+/* Apply thread: executes @command, whose timestamp is @wall_ms, as part of the current entry, under
+ * the login rules of the current policy. Without a policy, no failed login is counted, and no
+ * expired session is removed. Fails only if the store fails. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
                    const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err);

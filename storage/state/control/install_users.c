@@ -259,7 +259,6 @@ int sr_control_install_users(struct sr_control_install *install, struct sr_err *
                               .next = STRONGROOM__AUTH_STATE__INIT};
     builder.next.epoch = old->epoch + 1;
     builder.next.revision = old->revision + changes;
-    builder.next.policy = old->policy; /* the first leader derives it from the merged policy */
     int status = build(&builder, err);
     sr_control_index_close(&builder.rows);
     SR_TRY(status);

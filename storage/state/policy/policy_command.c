@@ -639,10 +639,6 @@ int sr_policy_restart_actions(struct sr_store *store, uint64_t now_ms, struct sr
 static bool bypasses_policy(const Strongroom__Command *command)
 {
     switch (command->operation_case) {
-    case STRONGROOM__COMMAND__OPERATION_AUDIT:
-        return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
-    case STRONGROOM__COMMAND__OPERATION_AUTH:
-        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE ||
                (command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE &&

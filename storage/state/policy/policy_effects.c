@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies each part of a policy as a command to its own record. The log itself may not have these
- * commands (sr_policy_admit).
+ * Most settings are read from the policy where they are used. Three have an effect on another
+ * record (decision 0208): the audit log notes when its settings change, a new subject pattern gets
+ * a revision, and auth.required enables authentication. Each effect has its own audit entry, which
+ * precedes that of the policy.
+ *
+ * A command installs its policy after the effects, so they must not use sr_policy_current.
  */
 #include "storage/state/policy/policy_effects.h"
+
+#include <inttypes.h>
+#include <string.h>
 
 #include "proto/command.h"
 #include "proto/subject.h"
@@ -74,20 +81,15 @@ enum sr_api_error sr_policy_check_effects(struct sr_store *store, const struct s
 
 /* ---- Effects ---- */
 
-static int set_audit(struct sr_store *store, Strongroom__Command part, const struct sr_policy *from,
-                     const struct sr_policy *to, struct sr_err *err)
+static int set_audit(struct sr_store *store, const Strongroom__Command *command,
+                     const struct sr_policy *from, const struct sr_policy *to, struct sr_err *err)
 {
+    _Static_assert(RANDOM_PART_BYTES == SR_AUDIT_SALT_KEY_BYTES, "one part is the salt key");
     Strongroom__V1__AuditPolicy audit = sr_policy_audit(to);
-    enum sr_api_error error = SR_API_NONE;
-    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(REPLACE, replace, &audit);
-    change.random =
-        (ProtobufCBinaryData){RANDOM_PART_BYTES, part.policy->random.data + RANDOM_SALT};
-    change.max_staleness_ms = from->auth.max_staleness_ms;
-    part.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    part.audit = &change;
     sr_audit_before(store);
-    SR_TRY(sr_audit_execute(store, &change, &error, err));
-    return sr_audit_after(store, &part, error, err);
+    SR_TRY(sr_audit_set_policy(store, &audit, command->policy->random.data + RANDOM_SALT,
+                               from->auth.max_staleness_ms, err));
+    return sr_audit_after(store, command, SR_API_NONE, err);
 }
 
 static int add_patterns(struct sr_change *change, Strongroom__Command part,
@@ -120,20 +122,33 @@ static int add_patterns(struct sr_change *change, Strongroom__Command part,
     return sr_audit_after(store, &part, error, err);
 }
 
-static int set_login_rules(struct sr_store *store, Strongroom__Command part,
-                           const struct sr_policy *to, struct sr_err *err)
+/* The audit entry marks the start of authentication, and states the rules that it starts with.
+ * Later changes of the rules are in the policy's own entries. */
+static int start_authentication(struct sr_store *store, const Strongroom__Command *command,
+                                const struct sr_login_rules *rules, struct sr_err *err)
 {
-    struct sr_audit_context *audit = &store->apply_context->audit;
-    Strongroom__LoginPolicy rules = sr_policy_login_rules(to);
+    static const char operation[] = "auth.policy";
+    const struct {
+        const char *name;
+        uint64_t value;
+    } details[] = {{"password_min_length", rules->password_min_length},
+                   {"password_min_classes", rules->password_min_classes},
+                   {"max_login_attempts", rules->max_login_attempts},
+                   {"lockout_duration_ms", rules->lockout_duration_ms},
+                   {"token_idle_timeout_ms", rules->token_idle_timeout_ms},
+                   {"token_max_age_ms", rules->token_max_age_ms},
+                   {"required", rules->required}};
+    struct sr_audit_description *description = &store->apply_context->audit.description;
     enum sr_api_error error = SR_API_NONE;
-    Strongroom__AuthChange change = SR_AUTH_CHANGE(POLICY, policy, &rules);
-    part.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
-    part.auth = &change;
     sr_audit_before(store);
-    /* The policy's own entry has the rules. This one marks the start of authentication. */
-    audit->skip_entry = audit->is_authenticated || !rules.required;
-    SR_TRY(sr_users_apply(store, store->apply_context->hash, &change, part.wall_ms, &error, err));
-    return sr_audit_after(store, &part, error, err);
+    sr_buf_append(&description->operation, operation, strlen(operation));
+    for (size_t i = 0; i < sizeof(details) / sizeof(details[0]); i++) {
+        if (details[i].value != 0) {
+            sr_audit_detail(description, details[i].name, "%" PRIu64, details[i].value);
+        }
+    }
+    SR_TRY(sr_users_require_authentication(store, store->apply_context->hash, &error, err));
+    return sr_audit_after(store, command, error, err);
 }
 
 int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command *command,
@@ -145,13 +160,15 @@ int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command 
     bool was_audited = audit->is_enabled;
     /* Auditing starts before the other parts, and ends after them. */
     if (to->audit.enabled) {
-        SR_TRY(set_audit(store, *command, from, to, err));
+        SR_TRY(set_audit(store, command, from, to, err));
     }
     SR_TRY(add_patterns(change, *command, to, err));
     SR_TRY(sr_dictionaries_retain(store, to, err));
-    SR_TRY(set_login_rules(store, *command, to, err));
+    if (to->auth.required && !sr_users_auth_enabled(store)) {
+        SR_TRY(start_authentication(store, command, &to->auth, err));
+    }
     if (!to->audit.enabled) {
-        SR_TRY(set_audit(store, *command, from, to, err));
+        SR_TRY(set_audit(store, command, from, to, err));
     }
     sr_audit_before(store);
     audit->is_enabled |= was_audited;

@@ -124,7 +124,7 @@ def test_sessions_survive_a_login_during_a_jump(node):
     cluster.etcdctl("user", "grant-role", "root", "root")
     cluster.etcdctl("auth", "enable")
     token = Client(node).login("root")
-    wait_rounds(node)  # sessions are removed only once the leader has replicated its login rules
+    wait_rounds(node)  # sessions are removed only once the leader has replicated the policy
     set_clock(node, JUMP_S)
     assert Client(node).login("anna")
     set_clock(node, 0)

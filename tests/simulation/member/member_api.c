@@ -324,12 +324,15 @@ void member_api_start(struct member *member)
                     .store = member->store,
                     .consensus = (struct sr_consensus *)(void *)member,
                     .request_timeout_ms = world->config.client.request_timeout_ms,
-                    .login_rules = sr_policy_login_rules(&world->config.policy),
-                    .audit = sr_policy_audit(&world->config.policy),
+                    .policy = &api->policy,
                     .feature_level = feature_level,
                     .watch_metrics = &api->watch_metrics,
                     .watch_progress_interval_ms = world->config.client.watch_progress_interval_ms},
+        .policy = world->config.policy,
         .loop_count = world_chance(world, 4) ? MEMBER_LOOPS_MAX : 1};
+    /* The checks expect a member that is cut off to keep serving stale reads. */
+    api->policy.auth.max_staleness_ms = 0;
+    api->policy.client.max_request_bytes = 0;
     sr_mailbox_init(&api->proposals, ignore_messages, NULL);
     sr_mailbox_init(&api->reads, ignore_messages, NULL);
     for (size_t i = 0; i < api->loop_count; i++) {

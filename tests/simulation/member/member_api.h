@@ -39,6 +39,7 @@ struct member_loop {
 
 struct member_api {
     struct sr_api_env context;
+    struct sr_policy policy; /* of the context; it borrows from the world's */
     struct sr_watch_metrics watch_metrics;
     struct sr_origins origins;
     struct member_loop loops[MEMBER_LOOPS_MAX];

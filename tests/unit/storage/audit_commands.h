@@ -10,6 +10,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
 #include "tests/unit/storage/backup_commands.h"
+#include "tests/unit/storage/policy_commands.h"
 
 static inline Strongroom__Command *audit_command(Strongroom__V1__AuditChange__ChangeCase kind)
 {
@@ -21,13 +22,10 @@ static inline Strongroom__Command *audit_command(Strongroom__V1__AuditChange__Ch
     return command;
 }
 
+/* Sets the first policy. It makes one block with two entries: audit.replace and policy.init. */
 static inline Strongroom__Command *audit_on(void)
 {
-    Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE);
-    command->audit->replace = commands_alloc(sizeof(*command->audit->replace));
-    strongroom__v1__audit_policy__init(command->audit->replace);
-    command->audit->replace->enabled = true;
-    return command;
+    return policy_init("audit.enabled=true");
 }
 
 /* Returns all blocks after entry @after, packed. The caller closes the buffer. */

@@ -140,17 +140,6 @@ static inline Strongroom__Command *revoke_permission(const char *role, const cha
     return command;
 }
 
-static inline Strongroom__Command *set_rules(uint32_t attempts_max, uint64_t lockout_ms)
-{
-    Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_POLICY);
-    AUTH_REQUEST(command, policy, strongroom__login_policy);
-    command->auth->policy->max_login_attempts = attempts_max;
-    command->auth->policy->lockout_duration_ms = lockout_ms;
-    command->auth->policy->token_idle_timeout_ms = 900000;
-    command->auth->policy->token_max_age_ms = 86400000;
-    return command;
-}
-
 static inline Strongroom__Command *at(uint64_t wall_ms, Strongroom__Command *command)
 {
     command->wall_ms = wall_ms;

@@ -254,16 +254,16 @@ static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches
                                      .member_count = 2,
                                      .store = world->store,
                                      .request_timeout_ms = TIMEOUT_MS,
-                                     .zone_failure_tolerance = 1,
                                      .prefetches = prefetches,
                                      .watch_metrics = &world->watch_metrics,
                                      .watch_progress_interval_ms = 10 * 60 * 1000,
                                      .progress = progress,
                                      .feature_level = feature_level,
                                      .passwords = sr_passwords_new(&world->origins),
-                                     .login_rules = STRONGROOM__LOGIN_POLICY__INIT};
-    world->env.login_rules.token_idle_timeout_ms = 900000;
-    world->env.login_rules.token_max_age_ms = 86400000;
+                                     .policy = &world->policy};
+    world->policy =
+        (struct sr_policy){.cluster.zone_failure_tolerance = 1,
+                           .auth = {.token_idle_timeout_ms = 900000, .token_max_age_ms = 86400000}};
     world->api = sr_api_new(&world->env, world->origin, &world->mailbox);
     world->handler = sr_api_handler(world->api);
     *state = world;

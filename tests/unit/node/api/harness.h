@@ -69,6 +69,7 @@ struct world {
     struct sr_origins origins;
     uint64_t origin;
     struct sr_api_env env;
+    struct sr_policy policy; /* of the environment */
     struct sr_watch_metrics watch_metrics;
     struct sr_api *api;
     struct sr_rpc_handler handler;

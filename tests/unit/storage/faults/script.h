@@ -140,7 +140,8 @@ static inline const char *repeated(char letter, size_t count, char last)
 static inline void script_add_subjects(void)
 {
     struct fixture *reference = &script.reference;
-    script_add(configure("p/*/"));
+    script_add(
+        policy_apply(NULL, "audit.enabled=true erasure.subjects[0]=p/*/ erasure.grace_period=0"));
     script_add(encrypted(reference, put_text("p/1/", "v")));
     script_add(encrypted(reference, put_text("p/2/", "v")));
     script_add(encrypted(reference, with_id(swap("p/1/", "v", "p/3/"), 101)));
@@ -187,7 +188,7 @@ static inline int script_setup(void **state)
     small_store_open(&script.reference);
     script_add(put_text("first", "v"));
     script_add(init_backup(7));
-    script_add(audit_on());
+    script_add(policy_init("audit.enabled=true erasure.grace_period=0"));
     script_add_random(0x5eed, 20);
     script_add_subjects();
     script.early = script.count;

@@ -273,13 +273,13 @@ static void tokens_expire(void **state)
     configure(world);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     succeeds(put_as(world, token, "a"));
-    world->env.login_rules.token_idle_timeout_ms = 20;
+    world->policy.auth.token_idle_timeout_ms = 20;
     test_clock_advance(50);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
-    world->env.login_rules.token_idle_timeout_ms = 900000;
+    world->policy.auth.token_idle_timeout_ms = 900000;
     succeeds(put_as(world, token, "a"));
-    world->env.login_rules.token_max_age_ms = 20;
+    world->policy.auth.token_max_age_ms = 20;
     test_clock_advance(50);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
 }
@@ -306,7 +306,7 @@ static void token_uses_are_replicated(void **state)
     uint64_t before_ms = used_ms(world);
     advance(world, 0);
     assert_null(consensus.proposals);
-    world->env.login_rules.token_idle_timeout_ms = 400;
+    world->policy.auth.token_idle_timeout_ms = 400;
     test_clock_advance(150);
     succeeds(get_as(world, token, "a"));
     advance(world, 1000);
@@ -396,7 +396,9 @@ static bool is_locked(struct world *world)
 {
     struct sr_access *access = sr_access_new();
     (void)sr_access_refresh(access, world->store);
-    bool locked = sr_access_is_locked(access, "anna", sr_clock_wall_ms());
+    SR_AUTO(sr_policy_cache_close) struct sr_policy_cache cache = {0};
+    sr_policy_cache_refresh(&cache, world->store);
+    bool locked = sr_access_is_locked(access, &cache.policy.auth, "anna", sr_clock_wall_ms());
     sr_access_free(access);
     return locked;
 }
@@ -512,8 +514,8 @@ static void administrators_change_the_cluster_but_no_users(void **state)
     configure(world);
     expect_error(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base),
                  SR_API_USER_EMPTY);
-    world->env.administrators = administrators;
-    world->env.administrator_count = 1;
+    world->policy.cluster.administrators = administrators;
+    world->policy.cluster.administrators_count = 1;
     succeeds(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base));
     expect_error(add_user(world, "", "mine", "mine"), SR_API_USER_EMPTY);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
@@ -536,8 +538,8 @@ static void hashes_need_permission_to_read_everything(void **state)
     const ProtobufCMessage *requests[] = {&future.base, &empty.base};
     future.revision = 1000;
     configure(world);
-    world->env.administrators = administrators;
-    world->env.administrator_count = 1;
+    world->policy.cluster.administrators = administrators;
+    world->policy.cluster.administrators_count = 1;
     const char *anna = token_of(log_in(world, "anna", "anna"));
     for (size_t i = 0; i < 2; i++) {
         expect_error(call_as(world, "", paths[i], requests[i]), SR_API_USER_EMPTY);
@@ -659,7 +661,7 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     struct world *world = *state;
     Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
     succeeds(add_user(world, "", "root", "root")); /* without the role root */
-    world->env.login_rules.required = true;
+    world->policy.auth.required = true;
     expect_error(put_as(world, "", "a"), SR_API_AUTH_PENDING);
     expect_error(get_as(world, "", "a"), SR_API_AUTH_PENDING);
     struct test_call *watch = watch_as(world, "", "a", "c");
@@ -677,6 +679,20 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
 
     set_policy(world, false, "auth.required", "false");
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    succeeds(call_as(world, root, AUTH "AuthDisable", &disable.base));
+}
+
+/* This is the state after a restore with --new-policy, until the first leader has set the policy.
+ */
+static void the_initial_policy_keeps_authentication_on(void **state)
+{
+    struct world *world = *state;
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    configure(world);
+    const char *root = token_of(log_in(world, "root", "root"));
+    world->policy.auth.required = true;
+    expect_error(call_as(world, root, AUTH "AuthDisable", &disable.base), SR_API_AUTH_REQUIRED);
+    world->policy.auth.required = false;
     succeeds(call_as(world, root, AUTH "AuthDisable", &disable.base));
 }
 
@@ -803,7 +819,7 @@ static void watches_created_before_auth_enable_need_a_user_too(void **state)
 
 static void expire_tokens(struct world *world)
 {
-    world->env.login_rules.token_max_age_ms = 1;
+    world->policy.auth.token_max_age_ms = 1;
     test_clock_advance(5);
 }
 
@@ -1068,7 +1084,7 @@ static void a_lagging_node_stops_trusting_its_permissions(void **state)
     put_many(world, "a", 500);
     struct test_call *watch = open_watch(world, token);
     struct test_call *range = open_range_stream(world, token);
-    world->env.max_staleness_ms = 3000;
+    world->policy.auth.max_staleness_ms = 3000;
     for (int i = 0; i < 10; i++) {
         advance(world, 1000);
         complete_reads(world, SR_API_NONE);
@@ -1110,8 +1126,8 @@ static void a_denied_watch_survives_a_busy_consensus(void **state)
 static void passwords_follow_the_rules(void **state)
 {
     struct world *world = *state;
-    world->env.login_rules.password_min_length = 10;
-    world->env.login_rules.password_min_classes = 3;
+    world->policy.auth.password_min_length = 10;
+    world->policy.auth.password_min_classes = 3;
     expect_status(add_user(world, "", "root", "Ab1"), SR_GRPC_INVALID_ARGUMENT,
                   "strongroom: the password needs at least 10 characters");
     expect_status(
@@ -1179,6 +1195,7 @@ int main(void)
         TEST(a_read_is_authorized_after_its_read_index),
         TEST(users_see_themselves),
         TEST(login_required_serves_no_record_before_authentication_is_on),
+        TEST(the_initial_policy_keeps_authentication_on),
         TEST(a_watch_needs_permission_to_read),
         TEST(a_watch_is_canceled_when_its_permission_is_revoked),
         TEST(a_progress_request_detects_a_revoked_permission),

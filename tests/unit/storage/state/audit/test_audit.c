@@ -54,7 +54,9 @@ static void each_command_has_its_entry(void **state)
     assert_entries(put_text("a", "secret"), "");
     assert_entries(
         audit_on(),
-        "audit.replace ok enabled=1 was_enabled=0 was_authenticated=0 max_staleness_ms=0 ");
+        "audit.replace ok enabled=1 retention_ms=189388800000 was_enabled=0 was_authenticated=0 "
+        "max_staleness_ms=15000 policy.init ok version=1 changes=\"audit.enabled: false -> "
+        "true\" ");
     assert_entries(audit_on(), "");
     assert_entries(with_id(put_text("a", "secret"), 1), "put ok p:a ");
     assert_entries(with_id(put_text("a", "secret"), 1), "");
@@ -79,16 +81,34 @@ static void each_command_has_its_entry(void **state)
     assert_entries(removal, "cluster.remove ok forced=1 remove=0000000000000003 ");
 }
 
+/* Auditing starts before the other effects of a policy, and ends after them. */
+static void the_effects_of_a_policy_are_audited_in_order(void **state)
+{
+    const char *text = entries_of(
+        *state, policy_init("audit.enabled=true auth.required=true erasure.grace_period=0"));
+    assert_ptr_equal(strstr(text, "audit.replace ok enabled=1 "), text);
+    assert_non_null(strstr(
+        text, "max_staleness_ms=15000 auth.policy ok max_login_attempts=10 "
+              "lockout_duration_ms=900000 token_idle_timeout_ms=900000 token_max_age_ms=86400000 "
+              "required=1 was_authenticated=0 policy.init ok "));
+
+    text = entries_of(*state, policy_apply(NULL, "auth.required=true auth.max_login_attempts=3"));
+    assert_ptr_equal(strstr(text, "audit.replace ok enabled=0 was_enabled=1 was_authenticated=1 "
+                                  "max_staleness_ms=15000 policy.apply ok "),
+                     text);
+    assert_entries(put_text("a", ""), "");
+}
+
 /* The head of a new store's chain after one put, if the audit began with random bytes of @fill. */
 static struct sr_audit_link head_with_random(uint8_t fill)
 {
     struct fixture fixture;
-    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+    uint8_t random[SR_POLICY_RANDOM_BYTES];
     memset(random, fill, sizeof(random));
     fixture_init(&fixture);
     fixture_open(&fixture);
     Strongroom__Command *commands[] = {audit_on(), put_text("person/1/hiv", "")};
-    commands[0]->audit->random = (ProtobufCBinaryData){sizeof(random), random};
+    commands[0]->policy->random = (ProtobufCBinaryData){sizeof(random), random};
     for (size_t i = 0; i < 2; i++) {
         commands[i]->wall_ms = 1000;
         applied(&fixture, commands[i]);
@@ -208,8 +228,8 @@ static void fill(struct fixture *fixture, unsigned count)
 {
     applied(fixture, init_voters(3));
     applied(fixture, init_backup(7));
-    applied(fixture, audit_on());
-    for (unsigned i = 2; i <= count; i++) {
+    applied(fixture, policy_init("audit.enabled=true audit.retention=1s")); /* entries 1 and 2 */
+    for (unsigned i = 3; i <= count; i++) {
         Strongroom__Command *command = with_id(put_long(i % 10), i);
         command->wall_ms = i == 50 ? 5000 : i;
         applied(fixture, command);
@@ -342,6 +362,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(each_command_has_its_entry),
+        commands_test(the_effects_of_a_policy_are_audited_in_order),
         commands_test(a_hash_does_not_confirm_a_guess_of_the_entries),
         commands_test(no_key_of_a_large_lease_is_left_out),
         commands_test(a_failed_transaction_names_every_key_that_it_observed),

@@ -10,6 +10,7 @@
 #include "storage/mvcc/system_record.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/apply_internal.h"
+#include "tests/unit/storage/policy_commands.h"
 
 enum { READ, WRITE, READWRITE };
 
@@ -97,7 +98,7 @@ static void the_auth_revision_counts_what_etcd_counts(void **state)
     assert_int_equal(revision_of(fixture), 3);
     applied(fixture, enable_auth());
     assert_int_equal(revision_of(fixture), 3);
-    applied(fixture, set_rules(3, 1000));
+    applied(fixture, policy_init("auth.max_login_attempts=3"));
     assert_int_equal(revision_of(fixture), 3);
     applied(fixture, as("root", disable_auth()));
     assert_int_equal(revision_of(fixture), 4);
@@ -324,7 +325,7 @@ static void expired_sessions_are_removed(void **state)
     struct fixture *fixture = *state;
     const uint64_t day_ms = 86400000;
     configure(fixture);
-    applied(fixture, set_rules(0, 0));
+    applied(fixture, policy_init("auth.token_idle_timeout=15m"));
     uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
     applied(fixture, at(1000, log_in("anna", since, 1)));
     applied(fixture, at(day_ms, log_in("anna", since, 2)));
@@ -334,29 +335,49 @@ static void expired_sessions_are_removed(void **state)
     assert_non_null(session_of(fixture, 2));
 }
 
+static bool is_locked(struct fixture *fixture, const char *user, uint64_t now_ms)
+{
+    return sr_access_is_locked(access_of(fixture), &sr_policy_current(fixture->store)->auth, user,
+                               now_ms);
+}
+
+static void a_policy_applies_to_the_rest_of_its_entry(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_buf batch = {0};
+    struct sr_err err = {0};
+    configure(fixture);
+    batch_add(&batch, at(1000, fail_login("root")));
+    batch_add(&batch, policy_init("auth.max_login_attempts=1"));
+    batch_add(&batch, at(1000, fail_login("anna")));
+    fixture_ok(apply_batch(fixture, &batch, &err), &err);
+    sr_buf_close(&batch);
+    assert_false(is_locked(fixture, "root", 1000));
+    assert_true(is_locked(fixture, "anna", 1000));
+}
+
 static void wrong_passwords_lock_a_user_out(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
     applied(fixture, at(1000, fail_login("anna")));
-    assert_false(
-        sr_access_has_failed(access_of(fixture), "anna")); /* there is no login policy yet */
-    applied(fixture, set_rules(3, 10000));
+    assert_false(sr_access_has_failed(access_of(fixture), "anna")); /* there is no policy yet */
+    applied(fixture, policy_init("auth.max_login_attempts=3 auth.lockout_duration=10s"));
     applied(fixture, at(1000, fail_login("unknown")));
     assert_false(sr_access_has_failed(access_of(fixture), "unknown"));
     applied(fixture, at(1000, fail_login("anna")));
     applied(fixture, at(2000, fail_login("anna")));
-    assert_false(sr_access_is_locked(access_of(fixture), "anna", 2000));
+    assert_false(is_locked(fixture, "anna", 2000));
     applied(fixture, at(3000, fail_login("anna")));
-    assert_true(sr_access_is_locked(access_of(fixture), "anna", 3000));
+    assert_true(is_locked(fixture, "anna", 3000));
     applied(fixture, at(9000, fail_login("anna"))); /* does not extend the lockout */
-    assert_true(sr_access_is_locked(access_of(fixture), "anna", 13000));
-    assert_false(sr_access_is_locked(access_of(fixture), "anna", 13001));
+    assert_true(is_locked(fixture, "anna", 13000));
+    assert_false(is_locked(fixture, "anna", 13001));
     applied(fixture, at(14000, fail_login("anna"))); /* restarts the count */
-    assert_false(sr_access_is_locked(access_of(fixture), "anna", 14000));
+    assert_false(is_locked(fixture, "anna", 14000));
     applied(fixture, at(14000, fail_login("anna")));
     applied(fixture, at(14000, fail_login("anna")));
-    assert_true(sr_access_is_locked(access_of(fixture), "anna", 14000));
+    assert_true(is_locked(fixture, "anna", 14000));
     apply_fails(fixture, as("anna", unlock_user("anna")), SR_API_PERMISSION_DENIED);
     applied(fixture, as("root", unlock_user("anna")));
     assert_false(sr_access_has_failed(access_of(fixture), "anna"));
@@ -436,7 +457,7 @@ static void two_nodes_reach_the_same_state(void **state)
     for (size_t i = 0; i < 2; i++) {
         configure(both[i]);
         uint64_t since = sr_access_user(access_of(both[i]), "anna")->password_revision;
-        applied(both[i], at(1, set_rules(3, 1000)));
+        applied(both[i], at(1, policy_init("auth.max_login_attempts=3")));
         applied(both[i], at(2, log_in("anna", since, 1)));
         applied(both[i], at(3, use_session(1, 9)));
         applied(both[i], at(4, fail_login("anna")));
@@ -561,6 +582,7 @@ int main(void)
         TEST(the_oldest_sessions_are_evicted),
         TEST(expired_sessions_are_removed),
         TEST(wrong_passwords_lock_a_user_out),
+        TEST(a_policy_applies_to_the_rest_of_its_entry),
         TEST(users_and_sessions_survive_a_restart),
         TEST(backups_have_users_but_no_sessions),
         TEST(two_nodes_reach_the_same_state),
