@@ -257,8 +257,10 @@
 #define SR_RETENTION_RULES_MAX 16
 /* The same, with the removed ones whose history a legal hold or another pattern needs. */
 #define SR_RETAINED_PATTERNS_MAX 64
-/* All legal holds. Each takes about 30 bytes, and its subject, reason, and requester. */
-#define SR_HOLDS_BYTES_MAX ((size_t)256 * 1024)
+/* All legal holds, in memory. Each counts with the overhead, its subject, its reason, and its
+ * requester. So 100,000 fit if those three have 400 bytes. A takeover may exceed this. */
+#define SR_HOLDS_BYTES_MAX     ((size_t)64 * 1024 * 1024)
+#define SR_HOLD_OVERHEAD_BYTES 256
 /* The subject of a legal hold, or the key of a purge. */
 #define SR_HOLD_NAME_BYTES_MAX 4096
 /* Revoked certificates that the cluster remembers. Beyond that, it forgets the oldest of the CA

@@ -174,7 +174,7 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
 {
     static char reason[] = "the grace period has expired";
     static char held[] = "the subject is under a legal hold";
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(node->store);
     const struct sr_hidden_subject *due[EXPIRY_BATCH];
     Strongroom__ErasureErase requests[EXPIRY_BATCH];
     Strongroom__ErasureChange changes[EXPIRY_BATCH];
@@ -194,7 +194,7 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
         changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
         /* A restore takes the holds and the hidden subjects from different times. */
-        if (sr_hold_of(policy, due[count]->prefix) != NULL) {
+        if (sr_hold_of(retention.holds, due[count]->prefix) != NULL) {
             requests[count].reason = held;
             changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
         }

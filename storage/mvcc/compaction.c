@@ -43,7 +43,7 @@ struct batch {
     MDB_txn *txn;
     MDB_cursor *idx;
     MDB_cursor *log;
-    const Strongroom__V1__PolicyState *policy;
+    struct sr_retention retention;
     struct sr_buf name; /* of the current event, if the policy retains any key */
     int64_t target;
     int64_t limit; /* last revision to process */
@@ -361,10 +361,10 @@ static int compact_event(struct batch *batch, struct event *event, struct sr_err
     if (batch->scattered >= BATCH_SCATTERED) {
         return SR_AGAIN;
     }
-    if (sr_retains_any(batch->policy)) {
+    if (sr_retains_any(batch->retention)) {
         SR_TRY(decrypt_name(batch, event, err));
         SR_TRY(purge(batch, event, err));
-        int64_t from = sr_retained_from(batch->policy, sr_buf_bytes(&batch->name));
+        int64_t from = sr_retained_from(batch->retention, sr_buf_bytes(&batch->name));
         target = from < target ? from : target;
     }
     if (event->revision > target) {
@@ -412,11 +412,14 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
 }
 
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
-                       const Strongroom__V1__PolicyState *policy, int64_t limit, size_t events_max,
+                       const struct sr_system_record *policy, int64_t limit, size_t events_max,
                        struct sr_err *err)
 {
-    struct batch batch = {
-        .store = store, .txn = txn, .policy = policy, .target = compaction->target, .limit = limit};
+    struct batch batch = {.store = store,
+                          .txn = txn,
+                          .retention = sr_retention_in(policy),
+                          .target = compaction->target,
+                          .limit = limit};
     int status;
 
     /* No pin is held, and new views know the target. */

@@ -70,11 +70,6 @@ static int put_log(struct flush *flush, struct sr_err *err)
     return SR_OK;
 }
 
-static const Strongroom__V1__PolicyState *policy_in(struct sr_system_record *const *records)
-{
-    return records[SR_SYSTEM_POLICY] != NULL ? records[SR_SYSTEM_POLICY]->message : NULL;
-}
-
 static int fill(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
@@ -98,10 +93,11 @@ static int fill(struct flush *flush, struct sr_err *err)
     }
     SR_TRY(sr_entries_write(store, flush->txn, flush->memtable, err));
     SR_TRY(sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err));
-    const Strongroom__V1__PolicyState *policy = policy_in(
-        flush->memtable != NULL ? flush->memtable->system_records : store->durable_records);
+    const struct sr_system_record *durable = store->durable_records[SR_SYSTEM_POLICY];
+    const struct sr_system_record *policy =
+        flush->memtable != NULL ? flush->memtable->system_records[SR_SYSTEM_POLICY] : durable;
     sr_compaction_rewind(&flush->compaction,
-                         sr_released_from(policy_in(store->durable_records), policy));
+                         sr_released_from(sr_retention_in(durable), sr_retention_in(policy)));
     sr_compaction_set_target(&flush->compaction, flush->state.compact_revision);
     flush->limit = sr_pin_limit(store, flush->compaction.target);
     /* Compaction uses the index to find older versions. So the index must have all events up to the

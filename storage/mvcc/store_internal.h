@@ -276,7 +276,7 @@ void sr_compaction_rewind(struct sr_compaction *compaction, int64_t revision);
 /* Process at most @events_max events up to @limit, which is the target or less. @compaction is
  * advanced. */
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
-                       const Strongroom__V1__PolicyState *policy, int64_t limit, size_t events_max,
+                       const struct sr_system_record *policy, int64_t limit, size_t events_max,
                        struct sr_err *err);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
+#include "storage/mvcc/history/hold_set.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -51,6 +52,7 @@ void sr_system_record_unref(struct sr_system_record *record)
         sr_system_record_secret_unref(record->secret);
         sr_shared_unref(record->message);
         sr_hidden_set_unref(record->hidden);
+        sr_hold_set_unref(record->holds);
         sr_free(record);
     }
 }

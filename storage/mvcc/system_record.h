@@ -30,6 +30,7 @@
 struct sr_decryptor;
 struct sr_dictionaries;
 struct sr_hidden_set;
+struct sr_hold_set;
 struct sr_statehash;
 struct sr_store;
 
@@ -64,6 +65,7 @@ struct sr_system_record {
     /* Of the dictionary state, in the order of its message (compression.h); owned. */
     struct sr_dictionaries *dictionaries;
     struct sr_hidden_set *hidden; /* of the erasure state (hidden.h); a reference */
+    struct sr_hold_set *holds;    /* of the policy state (hold_set.h); a reference */
     const void *message;          /* shared (proto/shared.h); NULL if the type has no descriptor */
     size_t size;
     uint8_t packed[];

@@ -16,6 +16,7 @@
 #include "proto/shared.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/store_internal.h"
@@ -34,7 +35,7 @@ struct sr_snapshot_reader {
     bool is_backup;                      /* omit cluster-local data */
     uint64_t cluster_id;
     bool compacted; /* LMDB no longer has any version that is superseded at the point */
-    const Strongroom__V1__PolicyState *policy; /* at the point; shared, or NULL */
+    struct sr_retention retention; /* at the point; without its holds if that is compacted */
     struct sr_buf header;
     struct sr_state state;
     uint64_t request_first;
@@ -107,8 +108,12 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
             {system_records.packed[id].data, system_records.packed[id].size},
             {system_records.secret[id].data, system_records.secret[id].size}};
     }
-    reader->policy = sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
-                                      header.system_records[SR_SYSTEM_POLICY].packed);
+    reader->retention.policy = sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
+                                                header.system_records[SR_SYSTEM_POLICY].packed);
+    if (!reader->compacted) {
+        SR_TRY(sr_hold_set_of_rows(sr_buf_bytes(&reader->control_rows), &reader->retention.holds,
+                                   err));
+    }
     sr_snapshot_header_pack(&header, &reader->header);
     return sr_snapshot_id(sr_buf_bytes(&reader->header), reader->info.id, err);
 }
@@ -194,15 +199,17 @@ void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
     sr_buf_close(&reader->leases);
     sr_buf_wipe(&reader->control_rows);
     sr_buf_close(&reader->control_ends);
-    sr_shared_unref(reader->policy);
+    sr_retention_close(&reader->retention);
     sr_free(reader);
 }
 
 void sr_snapshot_reader_omit_retained(struct sr_snapshot_reader *reader)
 {
-    reader->compacted = reader->compacted && !sr_retains_any(reader->policy);
-    sr_shared_unref(reader->policy);
-    reader->policy = NULL;
+    const Strongroom__V1__PolicyState *policy = reader->retention.policy;
+    if (policy != NULL && policy->n_retained + policy->hold_count > 0) {
+        reader->compacted = false;
+    }
+    sr_retention_close(&reader->retention);
 }
 
 void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret)
@@ -290,7 +297,7 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
                                           .value = {plain->data, event->version.value_size}};
     int status = reader->compacted
                      ? SR_OK
-                     : sr_check_retained(view, reader->policy, reader->state.compact_revision,
+                     : sr_check_retained(view, reader->retention, reader->state.compact_revision,
                                          version.key, &event->version, err);
     if (status != SR_NOT_FOUND) {
         SR_TRY(status);

@@ -20,6 +20,7 @@
 #include "proto/shared.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
@@ -500,7 +501,8 @@ int sr_snapshot_writer_put_hashed(struct sr_snapshot_writer *writer,
 }
 
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
-                                 const struct sr_snapshot_header *header, struct sr_err *err)
+                                 const struct sr_snapshot_header *header,
+                                 struct sr_hold_set *point_holds, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
     int64_t compacted = writer->point.state.compact_revision;
@@ -513,15 +515,17 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
                                        header->system_records[id].packed,
                                        header->system_records[id].secret, err));
     }
+    SR_TRY(sr_holds_load(store, err));
     /* A snapshot has no superseded versions. */
     store->compaction = (struct sr_compaction){.target = compacted, .cursor_rev = compacted + 1};
     /* A restore can have a later policy, which retains fewer. */
     SR_SHARED const Strongroom__V1__PolicyState *before =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
                          writer->point.system_records[SR_SYSTEM_POLICY].packed);
-    SR_SHARED const Strongroom__V1__PolicyState *after =
-        sr_system_record_current(store, SR_SYSTEM_POLICY);
-    sr_compaction_rewind(&store->compaction, sr_released_from(before, after));
+    sr_compaction_rewind(
+        &store->compaction,
+        sr_released_from((struct sr_retention){before, point_holds},
+                         sr_retention_in(store->system_records[SR_SYSTEM_POLICY])));
     store->apply = header->state;
     sr_store_publish(store, header->state.applied_index);
     return SR_OK;
@@ -535,7 +539,7 @@ static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
     if (writer->new_cluster != NULL) {
         sr_snapshot_new_cluster_header(writer->new_cluster, writer->options.cluster_id, &header);
     }
-    return sr_snapshot_writer_set_state(writer, &header, err);
+    return sr_snapshot_writer_set_state(writer, &header, NULL, err);
 }
 
 static int read_back(void *arg, struct sr_err *err)

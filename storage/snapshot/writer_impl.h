@@ -45,9 +45,11 @@ bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
                                      const struct sr_snapshot_version *version);
 /* Take the point from @header: the next flush stores it with the state. The snapshot left out
  * superseded versions up to its compact revision, so the state counts as compacted up to there. A
- * second call changes nothing. */
+ * second call changes nothing.
+ * If later rows were put, @point_holds are the legal holds of the snapshot itself; else NULL. */
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
-                                 const struct sr_snapshot_header *header, struct sr_err *err);
+                                 const struct sr_snapshot_header *header,
+                                 struct sr_hold_set *point_holds, struct sr_err *err);
 
 /* writer_check.c: syncs the flushed state, and opens it as a node would. Checks all its pages, and
  * that the index has @versions entries. Meanwhile it calls @read_back, which compares the content

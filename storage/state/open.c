@@ -8,6 +8,8 @@
 #include "proto/level.h"
 #include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/history/hold_rows.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/index_check.h"
@@ -71,7 +73,11 @@ static int load(struct sr_store *store, struct sr_err *err)
     SR_TRY(sr_entries_load(store, txn, err));
     SR_TRY(sr_leases_load(store, txn, err));
     store->request_count = (int64_t)sr_requests_count(store);
-    return sr_shares_load(store, txn, err);
+    SR_TRY(sr_shares_load(store, txn, err));
+    mdb_txn_abort(SR_TAKE(txn)); /* the holds are read in a transaction of their own */
+    const Strongroom__V1__PolicyState *policy =
+        sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).policy;
+    return policy != NULL && policy->hold_count > 0 ? sr_holds_load(store, err) : SR_OK;
 }
 
 /* Drains an oversized index buffer. One process never leaves this many entries, so several in a row

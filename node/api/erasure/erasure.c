@@ -298,8 +298,8 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
     struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
     uint32_t epoch = info.erased;
     ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(store);
-    ret->held = sr_hold_of(policy, name) != NULL;
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
+    ret->held = sr_hold_of(retention.holds, name) != NULL;
     bool is_pending = sr_erasure_is_pending(state, epoch);
     ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING

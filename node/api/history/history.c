@@ -45,8 +45,8 @@ static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_
         return SR_INVALID;
     }
     struct time_read *read = time_read_of(pending);
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
-    read->search.includes_retained = sr_retains_any(policy);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    read->search.includes_retained = sr_retains_any(retention);
     int status = sr_time_search_step(&read->search, view, SR_READ_BATCH_KEYS, &batch->err);
 
     read->header_revision = sr_view_revision(view);

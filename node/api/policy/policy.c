@@ -17,6 +17,8 @@
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/history/retention.h"
 
+/* A page of holds ends when it has reached either. */
+#define PAGE_BYTES ((size_t)1024 * 1024)
 #define PAGE_HOLDS 256
 
 static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
@@ -30,9 +32,7 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     Strongroom__V1__PolicyGetResponse response = STRONGROOM__V1__POLICY_GET_RESPONSE__INIT;
     (void)message;
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
-    Strongroom__V1__PolicyState shown = *state;
-    shown.n_holds = 0;
-    response.state = &shown;
+    response.state = sr_unconst(state);
     response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
     SR_SHARED const Strongroom__V1__DictionaryState *stored =
         sr_system_record_message(api->env->store, SR_SYSTEM_DICTIONARIES);
@@ -130,12 +130,17 @@ static void handle_purge(struct sr_api *api, struct sr_call *call, ProtobufCMess
 static void handle_list_holds(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__ListHoldsResponse response = STRONGROOM__V1__LIST_HOLDS_RESPONSE__INIT;
-    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
-    size_t first =
-        sr_holds_up_to(state, sr_bytes_from(((Strongroom__V1__ListHoldsRequest *)message)->after));
-    response.more = state->n_holds - first > PAGE_HOLDS;
-    response.n_holds = response.more ? PAGE_HOLDS : state->n_holds - first;
-    response.holds = response.n_holds > 0 ? state->holds + first : NULL;
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(api->env->store);
+    Strongroom__V1__LegalHold *page[PAGE_HOLDS];
+    const Strongroom__V1__LegalHold *next = sr_hold_set_after(
+        retention.holds, sr_bytes_from(((Strongroom__V1__ListHoldsRequest *)message)->after));
+    for (size_t bytes = 0; next != NULL && response.n_holds < PAGE_HOLDS && bytes < PAGE_BYTES;) {
+        page[response.n_holds++] = sr_unconst(next);
+        bytes += sr_hold_cost(next);
+        next = sr_hold_set_after(retention.holds, sr_bytes_from(next->subject));
+    }
+    response.holds = page;
+    response.more = next != NULL;
     api_reply(api, call, sr_store_revision(api->env->store), &response.base);
 }
 

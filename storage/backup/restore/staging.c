@@ -18,6 +18,7 @@
 #include "proto/shared.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
 #include "storage/state/auth/users.h"
@@ -96,6 +97,7 @@ void sr_staged_close(struct sr_staged *staged)
     sr_buf_wipe(&staged->policy);
     sr_buf_close(&staged->dictionaries);
     sr_buf_wipe(&staged->later_policy);
+    sr_buf_wipe(&staged->hold_rows);
     sr_free(staged);
 }
 
@@ -164,6 +166,9 @@ static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *ch
 
     if (chunk->data.data[0] == SR_SNAPSHOT_VERSIONS) {
         SR_TRY(sr_staged_sum(staged, chunk->data.data + 1, chunk->data.size - 1, err));
+    } else if (chunk->data.data[0] == SR_SNAPSHOT_CONTROL) {
+        sr_hold_rows_select((struct sr_bytes){chunk->data.data + 1, chunk->data.size - 1},
+                            &staged->hold_rows);
     }
     return SR_OK;
 }
@@ -219,6 +224,7 @@ static void end_full(struct sr_staged *staged)
     staged->versions = staged->check.info.versions;
     staged->requests = staged->check.info.requests;
     staged->original = true;
+    staged->full_holds_end = staged->point_holds_end = staged->hold_rows.size;
     staged->control_index = staged->state.applied_index;
     /* The store continues from this revision with the versions of the incremental backups. */
     staged->writer->store->apply.revision = staged->state.revision;
@@ -280,6 +286,24 @@ static void describe_authentication(struct sr_staged *staged)
     }
 }
 
+/* A restore that stops within an archive has the later policy and holds. This makes them cover the
+ * history of the restored point, and leaves the result in staged->policy. It can be repeated. */
+static int extend_retention(struct sr_staged *staged, struct sr_err *err)
+{
+    if (staged->control_index <= staged->state.applied_index || staged->later_policy.size == 0) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_retention_close) struct sr_retention point = {0};
+    point.policy = sr_shared_unpack(
+        &strongroom__v1__policy_state__descriptor,
+        staged->policy.size > 0 ? sr_buf_bytes(&staged->policy)
+                                : staged->writer->point.system_records[SR_SYSTEM_POLICY].packed);
+    SR_TRY(sr_hold_set_of_rows((struct sr_bytes){staged->hold_rows.data, staged->point_holds_end},
+                               &point.holds, err));
+    return sr_retention_restore(staged->writer->store, sr_buf_bytes(&staged->later_policy), point,
+                                staged->state.compact_revision, &staged->policy, err);
+}
+
 static void build_final_header(struct sr_staged *staged, struct sr_snapshot_header *ret)
 {
     *ret = staged->writer->point;
@@ -294,13 +318,8 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
                                      ret->system_records[SR_SYSTEM_DICTIONARIES].packed)) {
         ret->system_records[SR_SYSTEM_DICTIONARIES].packed = sr_buf_bytes(&staged->dictionaries);
     }
-    struct sr_bytes *policy = &ret->system_records[SR_SYSTEM_POLICY].packed;
     if (staged->policy.size > 0) {
-        *policy = sr_buf_bytes(&staged->policy);
-    }
-    if (staged->control_index > staged->state.applied_index) {
-        *policy = sr_retention_restore(sr_buf_bytes(&staged->later_policy), *policy,
-                                       staged->state.compact_revision, &staged->policy);
+        ret->system_records[SR_SYSTEM_POLICY].packed = sr_buf_bytes(&staged->policy);
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);
@@ -328,12 +347,18 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
     SR_TRY(sr_snapshot_writer_flush(writer, false, err)); /* finish a flush that ran out of
                                                            * space */
 
+    SR_AUTO_PTR(sr_hold_set_unref) struct sr_hold_set *full_holds = NULL;
+    SR_TRY(sr_hold_set_of_rows((struct sr_bytes){staged->hold_rows.data, staged->full_holds_end},
+                               &full_holds, err));
+    if (writer->store->apply.applied_index == 0) { /* otherwise an earlier call has set the state */
+        SR_TRY(extend_retention(staged, err));
+    }
     build_final_header(staged, &header);
     if (!staged->pinned) {
         SR_TRY(sr_pin_begin(writer->store, &staged->pin, err));
         staged->pinned = true;
     }
-    SR_TRY(sr_snapshot_writer_set_state(writer, &header, err));
+    SR_TRY(sr_snapshot_writer_set_state(writer, &header, full_holds, err));
     SR_TRY(sr_snapshot_writer_flush(writer, true, err));
     return sr_store_drain_index_buffer(writer->store, err);
 }

@@ -45,8 +45,12 @@ struct sr_staged {
      * last archive, even if the restore stops within that, because access never goes back in time.
      */
     uint64_t control_index;
-    struct sr_buf users;                /* empty: those of the full backup */
-    struct sr_buf later_policy;         /* likewise */
+    struct sr_buf users;        /* empty: those of the full backup */
+    struct sr_buf later_policy; /* likewise */
+    /* The rows of legal holds in all archives, in order. Those of the full backup end at the first
+     * offset, and those of the last complete archive at the second. */
+    struct sr_buf hold_rows;
+    size_t full_holds_end, point_holds_end;
     uint64_t erased, keyless;           /* as in struct sr_staged_result */
     struct sr_control_installed merged; /* likewise */
     EVP_CIPHER_CTX *sum;                /* over all versions, as they were put */

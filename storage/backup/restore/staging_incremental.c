@@ -11,6 +11,7 @@
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/state/blob/format.h"
@@ -236,8 +237,11 @@ static int put_control_rows(struct sr_staged *staged, struct sr_bytes data, stru
     struct sr_reader reader = sr_reader_of(data.data, data.size);
     SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
     (void)sr_read_u8(&reader); /* its kind */
-    return staged->imports_control ? sr_control_put_list(staged->writer->store, &reader, err)
-                                   : SR_OK;
+    if (!staged->imports_control) {
+        return SR_OK;
+    }
+    sr_hold_rows_select((struct sr_bytes){data.data + 1, data.size - 1}, &staged->hold_rows);
+    return sr_control_put_list(staged->writer->store, &reader, err);
 }
 
 /* ---- Chunks ---- */
@@ -306,6 +310,7 @@ static void apply_end_state(struct sr_staged *staged)
 
     sr_buf_clear(&staged->policy);
     sr_buf_append(&staged->policy, staged->later_policy.data, staged->later_policy.size);
+    staged->point_holds_end = staged->hold_rows.size;
     state->applied_index = incremental->index;
     state->term = incremental->term;
     if (incremental->compact_revision > state->compact_revision) {

@@ -98,9 +98,9 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
 static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_lost,
                       struct sr_err *err)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(event->view);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(event->view);
     struct sr_version next;
-    if (sr_retained_from(policy, event->key) == SR_NOT_RETAINED) {
+    if (sr_retained_from(retention, event->key) == SR_NOT_RETAINED) {
         return SR_OK;
     }
     SR_TRY(sr_view_get_oldest(event->view, event->key, event->version.mod_revision + 1,
@@ -111,7 +111,7 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, bool i
                       next.mod_revision != 0 ? (uint64_t)next.mod_revision : INT64_MAX);
     if (is_lost) {
         int64_t compacted = INT64_MAX; /* so that all purge markers count */
-        SR_TRY(sr_key_compact_revision(event->view, policy, event->key, &compacted, err));
+        SR_TRY(sr_key_compact_revision(event->view, retention, event->key, &compacted, err));
         sweep->staged->keyless += compacted < next.mod_revision;
     }
     return SR_OK;

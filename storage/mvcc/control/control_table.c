@@ -12,6 +12,8 @@
 #define HEAD_BYTES     16
 #define KEY_BYTES      16
 #define REVISION_BYTES 8
+/* The first byte of the keys of holds, so that loading them need not decrypt a million erasures. */
+#define HOLD_KEY_START 0xff
 
 /* ---- Apply thread ---- */
 
@@ -58,6 +60,9 @@ static void derive_key(const struct sr_lmdb *lmdb, const uint8_t id[SR_CONTROL_I
         input[0] = (uint8_t)half;
         sr_put_u64(out + 8 * half,
                    sr_siphash(lmdb->digests.key, (struct sr_bytes){input, sizeof(input)}));
+    }
+    if (id[0] == SR_CONTROL_HOLD_KIND) {
+        out[0] = HOLD_KEY_START;
     }
 }
 
@@ -132,6 +137,22 @@ int sr_control_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_b
                                    err),
                   err, "control");
     return SR_OK;
+}
+
+int sr_control_read_holds(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_buf *out,
+                          struct sr_err *err)
+{
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    uint8_t start[KEY_BYTES] = {HOLD_KEY_START};
+    MDB_val key = {sizeof(start), start};
+    MDB_val value = {0};
+    int code = mdb_cursor_open(txn, decryptor->lmdb->control, &cursor);
+    for (MDB_cursor_op step = MDB_SET_RANGE;
+         code == 0 && (code = mdb_cursor_get(cursor, &key, &value, step)) == 0; step = MDB_NEXT) {
+        SR_TRY(sr_control_decrypt(decryptor, txn, (struct sr_bytes){key.mv_data, key.mv_size},
+                                  (struct sr_bytes){value.mv_data, value.mv_size}, out, err));
+    }
+    return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read the legal holds", err);
 }
 
 int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err)

@@ -2,12 +2,13 @@
  *
  * Stores the control rows (rows.h) in the table `control`.
  *
- *    key    a keyed hash of the row's ID, 16 bytes
+ *    key    a keyed hash of the row's ID, 16 bytes; for a legal hold, the first byte is 255
  *    value  the row's revision u64; the packed row, encrypted and bound to the key and that
  * revision
  *
  * Apply only writes rows, and never reads one. So the table needs no copy in memory, however many
- * erasures it has. Its readers are snapshots, backups, and takeovers.
+ * erasures it has. Its readers are snapshots, backups, and takeovers. The legal holds are also read
+ * when the store opens (storage/mvcc/history/hold_rows.h).
  *
  * Rows are no part of the state hash. They are a function of the log and of state that is hashed.
  */
@@ -39,6 +40,9 @@ uint64_t sr_store_control_index(const struct sr_store *store);
 /* Flush thread: writes the rows of @memtable, and its sr_control_head. */
 int sr_control_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                      struct sr_err *err);
+/* Appends the rows of all legal holds to @out, and a few others. Fails as sr_control_read. */
+int sr_control_read_holds(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_buf *out,
+                          struct sr_err *err);
 /* Appends the packed row that the table has as @key and @value to @out. SR_CORRUPT. */
 int sr_control_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes key,
                        struct sr_bytes value, struct sr_buf *out, struct sr_err *err);

@@ -2,7 +2,8 @@
  *
  * Packs and merges control rows. Integers are big-endian:
  *
- *    ID 17, stamp: four u64; revision u64, time u64, size u16 and author, size u32 and value
+ *    ID 17, stamp: four u64; revision u64, time u64, size u16 and author, size u32 and value;
+ *    for a legal hold that is no tombstone, its retained-from revision u64
  */
 #include "storage/mvcc/control/rows.h"
 
@@ -54,6 +55,11 @@ static int compare_for_merge(const void *a, const void *b)
 
 /* ---- Lists ---- */
 
+static bool is_hold(const struct sr_control_row *row)
+{
+    return row->id[0] == SR_CONTROL_HOLD_KIND && row->value.size > 0;
+}
+
 void sr_control_row_pack(const struct sr_control_row *row, struct sr_buf *out)
 {
     sr_check(row->author.size <= UINT16_MAX && row->value.size <= UINT32_MAX);
@@ -68,6 +74,9 @@ void sr_control_row_pack(const struct sr_control_row *row, struct sr_buf *out)
     sr_buf_append(out, row->author.data, row->author.size);
     sr_buf_append_u32(out, (uint32_t)row->value.size);
     sr_buf_append(out, row->value.data, row->value.size);
+    if (is_hold(row)) {
+        sr_buf_append_u64(out, (uint64_t)row->retained_from);
+    }
 }
 
 bool sr_control_row_read(struct sr_reader *reader, struct sr_control_row *ret)
@@ -84,6 +93,7 @@ bool sr_control_row_read(struct sr_reader *reader, struct sr_control_row *ret)
     ret->time_ms = sr_read_u64(reader);
     ret->author = sr_read_bytes(reader, sr_read_u16(reader));
     ret->value = sr_read_bytes(reader, sr_read_u32(reader));
+    ret->retained_from = is_hold(ret) ? (int64_t)sr_read_u64(reader) : 0;
     return !reader->failed;
 }
 

@@ -8,7 +8,7 @@
  *
  * There is one rule for any number of sources: of the rows with one ID, the highest stamp wins.
  * This is commutative, associative, and idempotent, so the order in which a takeover reads its
- * sources does not matter. Nothing here knows what a row means.
+ * sources does not matter. Nothing here knows what a value means.
  *
  * A list is packed rows, one after the other. A merged list is sorted by ID, and has each ID once.
  * All functions are pure.
@@ -23,6 +23,8 @@
 
 /* The row's kind u8, and the first 16 bytes of the SHA-256 of its name. */
 #define SR_CONTROL_ID_BYTES 17
+/* The kind of a legal hold. */
+#define SR_CONTROL_HOLD_KIND 9
 
 /* Where a row was changed. Stamps are ordered by these fields, in this order. */
 struct sr_control_stamp {
@@ -41,6 +43,9 @@ struct sr_control_row {
     uint64_t time_ms;       /* of the change, since 1970 */
     struct sr_bytes author; /* the name in the client's certificate; borrowed; may be empty */
     struct sr_bytes value;  /* a packed ControlValue; borrowed; empty: this is a tombstone */
+    /* Only for a legal hold: LegalHold.revision in the store that has the row. It is no part of the
+     * value or the order, because each store has its own history. */
+    int64_t retained_from;
 };
 
 /* Returns a negative number, zero, or a positive number, as memcmp does. */

@@ -32,37 +32,35 @@ static size_t common_size(struct sr_bytes a, struct sr_bytes b)
 
 /* ---- Patterns and holds ---- */
 
-size_t sr_holds_up_to(const Strongroom__V1__PolicyState *policy, struct sr_bytes key)
+/* Returns references to the parts of @record. */
+static struct sr_retention retention_ref(const struct sr_system_record *record)
 {
-    size_t low = 0;
-    for (size_t high = policy != NULL ? policy->n_holds : 0; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        if (sr_bytes_compare(sr_bytes_from(policy->holds[middle]->subject), key) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return record != NULL ? (struct sr_retention){sr_shared_ref(record->message),
+                                                  sr_hold_set_ref(record->holds)}
+                          : (struct sr_retention){0};
 }
 
-/* No subject is a prefix of another, so only the last one up to @key can match. */
-const Strongroom__V1__LegalHold *sr_hold_of(const Strongroom__V1__PolicyState *policy,
-                                            struct sr_bytes key)
+struct sr_retention sr_store_retention(struct sr_store *store)
 {
-    size_t count = sr_holds_up_to(policy, key);
-    const Strongroom__V1__LegalHold *hold = count > 0 ? policy->holds[count - 1] : NULL;
-    return hold != NULL && common_size(sr_bytes_from(hold->subject), key) == hold->subject.len
-               ? hold
-               : NULL;
+    SR_AUTO_PTR(sr_system_record_unref)
+    struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_POLICY);
+    return retention_ref(record);
 }
 
-int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_bytes key)
+void sr_retention_close(struct sr_retention *retention)
 {
-    if (!sr_retains_any(policy) || sr_key_is_internal(key)) {
+    sr_shared_unref(retention->policy);
+    sr_hold_set_unref(retention->holds);
+    *retention = (struct sr_retention){0};
+}
+
+int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key)
+{
+    if (!sr_retains_any(retention) || sr_key_is_internal(key)) {
         return SR_NOT_RETAINED;
     }
-    const Strongroom__V1__LegalHold *hold = sr_hold_of(policy, key);
+    const Strongroom__V1__PolicyState *policy = retention.policy;
+    const Strongroom__V1__LegalHold *hold = sr_hold_of(retention.holds, key);
     int64_t from = hold != NULL ? hold->revision : SR_NOT_RETAINED;
     for (size_t i = 0; i < policy->n_retained; i++) {
         if (sr_subject_size(policy->retained[i]->keys, key) > 0) {
@@ -72,40 +70,46 @@ int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_by
     return from;
 }
 
-int64_t sr_retained_by_time(const Strongroom__V1__PolicyState *policy, uint64_t time_ms)
+int64_t sr_retained_by_time(struct sr_retention retention, uint64_t time_ms)
 {
     int64_t latest = -1;
-    for (size_t i = 0; i < policy->n_retained; i++) {
-        const Strongroom__V1__RetainedKeys *pattern = policy->retained[i];
+    for (size_t i = 0; retention.policy != NULL && i < retention.policy->n_retained; i++) {
+        const Strongroom__V1__RetainedKeys *pattern = retention.policy->retained[i];
         latest = pattern->time_ms <= time_ms ? larger(latest, pattern->revision) : latest;
     }
-    for (size_t i = 0; i < policy->n_holds; i++) {
-        const Strongroom__V1__LegalHold *hold = policy->holds[i];
-        latest = hold->time_ms <= time_ms ? larger(latest, hold->revision) : latest;
-    }
-    return latest;
+    return sr_hold_set_latest_by(retention.holds, time_ms, latest);
 }
 
-int64_t sr_released_from(const Strongroom__V1__PolicyState *before,
-                         const Strongroom__V1__PolicyState *after)
+struct release {
+    struct sr_retention after;
+    int64_t from;
+};
+
+/* The history of @keys was retained from @revision. */
+static void note_release(struct release *release, struct sr_bytes keys, int64_t revision)
 {
-    int64_t from = SR_NOT_RETAINED;
-    if (before == NULL || before == after) {
-        return from;
+    if (sr_retained_from(release->after, keys) > revision) {
+        release->from = smaller(release->from, revision);
     }
-    for (size_t i = 0; i < before->n_retained; i++) {
-        const Strongroom__V1__RetainedKeys *pattern = before->retained[i];
-        if (sr_retained_from(after, sr_bytes_of(pattern->keys)) > pattern->revision) {
-            from = smaller(from, pattern->revision);
-        }
+}
+
+static void note_released_hold(void *release, const Strongroom__V1__LegalHold *hold)
+{
+    note_release(release, sr_bytes_from(hold->subject), hold->revision);
+}
+
+int64_t sr_released_from(struct sr_retention before, struct sr_retention after)
+{
+    struct release release = {after, SR_NOT_RETAINED};
+    if (before.policy == NULL || before.policy == after.policy) {
+        return release.from;
     }
-    for (size_t i = 0; i < before->n_holds; i++) {
-        const Strongroom__V1__LegalHold *hold = before->holds[i];
-        if (sr_retained_from(after, sr_bytes_from(hold->subject)) > hold->revision) {
-            from = smaller(from, hold->revision);
-        }
+    for (size_t i = 0; i < before.policy->n_retained; i++) {
+        const Strongroom__V1__RetainedKeys *pattern = before.policy->retained[i];
+        note_release(&release, sr_bytes_of(pattern->keys), pattern->revision);
     }
-    return from;
+    sr_hold_set_subtract(before.holds, after.holds, note_released_hold, &release);
+    return release.from;
 }
 
 /* ---- Purge markers ---- */
@@ -160,9 +164,11 @@ static const void *message_for(const struct sr_view *view, enum sr_system_record
                                        : sr_system_record_message(view->store, id);
 }
 
-const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view)
+struct sr_retention sr_view_retention(const struct sr_view *view)
 {
-    return message_for(view, SR_SYSTEM_POLICY);
+    return view == view->store->writer
+               ? retention_ref(view->store->system_records[SR_SYSTEM_POLICY])
+               : sr_store_retention(view->store);
 }
 
 struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key)
@@ -190,10 +196,10 @@ int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revisi
 }
 
 /* A marker is removed after the versions that it purges, so its absence reveals none. */
-int sr_key_compact_revision(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
+int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
                             struct sr_bytes key, int64_t *revision, struct sr_err *err)
 {
-    int64_t from = sr_retained_from(policy, key);
+    int64_t from = sr_retained_from(retention, key);
     int64_t purged;
     if (from < *revision) {
         SR_TRY(sr_view_last_purge(view, key, *revision, &purged, err));
@@ -202,15 +208,14 @@ int sr_key_compact_revision(struct sr_view *view, const Strongroom__V1__PolicySt
     return SR_OK;
 }
 
-int sr_check_retained(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
-                      int64_t compact_revision, struct sr_bytes key,
-                      const struct sr_version *version, struct sr_err *err)
+int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64_t compact_revision,
+                      struct sr_bytes key, const struct sr_version *version, struct sr_err *err)
 {
     struct sr_version newest;
     if (version->mod_revision >= compact_revision) {
         return SR_OK;
     }
-    SR_TRY(sr_key_compact_revision(view, policy, key, &compact_revision, err));
+    SR_TRY(sr_key_compact_revision(view, retention, key, &compact_revision, err));
     if (version->mod_revision > compact_revision) {
         return SR_OK;
     }
@@ -229,8 +234,8 @@ int sr_check_retained(struct sr_view *view, const Strongroom__V1__PolicyState *p
 int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_err *err)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
-    return sr_check_retained(view, policy, view->state.compact_revision, key, version, err);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    return sr_check_retained(view, retention, view->state.compact_revision, key, version, err);
 }
 
 int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
@@ -274,7 +279,7 @@ bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval 
     if (!sr_view_lacks_revision(view, revision)) {
         return false;
     }
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
-    return revision < sr_retained_from(policy, prefix_of(keys)) ||
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    return revision < sr_retained_from(retention, prefix_of(keys)) ||
            sr_timeline_skips(&view->state.timeline, revision);
 }

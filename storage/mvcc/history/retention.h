@@ -8,36 +8,51 @@
  *    or, if it is later, the bound of a purge marker that the store's compact revision has reached.
  *
  * It never decreases, and depends only on replicated state. So members agree on what can be read,
- * however far each has removed versions. Any thread. A NULL @policy retains nothing.
+ * however far each has removed versions. Any thread.
  */
 #ifndef SR_STORAGE_MVCC_HISTORY_RETENTION_H
 #define SR_STORAGE_MVCC_HISTORY_RETENTION_H
 
 #include "proto/policy.pb-c.h"
+#include "storage/mvcc/history/hold_set.h"
 #include "storage/mvcc/mvcc.h"
+#include "storage/mvcc/system_record.h"
 
 #define SR_NOT_RETAINED INT64_MAX
 
-static inline bool sr_retains_any(const Strongroom__V1__PolicyState *policy)
+/* The retained patterns and the legal holds as of one log entry. Zeroed, it retains nothing. */
+struct sr_retention {
+    const Strongroom__V1__PolicyState *policy;
+    struct sr_hold_set *holds;
+};
+
+/* Borrows from @record, which is a version of SR_SYSTEM_POLICY, or NULL. */
+static inline struct sr_retention sr_retention_in(const struct sr_system_record *record)
 {
-    return policy != NULL && policy->n_retained + policy->n_holds > 0;
+    return record != NULL ? (struct sr_retention){record->message, record->holds}
+                          : (struct sr_retention){0};
 }
 
-/* Returns how many held subjects sort at or before @key. */
-size_t sr_holds_up_to(const Strongroom__V1__PolicyState *policy, struct sr_bytes key);
-/* Returns the hold on the subject of @key, or NULL. */
-const Strongroom__V1__LegalHold *sr_hold_of(const Strongroom__V1__PolicyState *policy,
-                                            struct sr_bytes key);
-/* Returns the revision from which @policy retains all keys that start with the key or pattern @key,
+/* Returns references to what readers of @store see. */
+struct sr_retention sr_store_retention(struct sr_store *store);
+/* Releases the references in @retention, and zeroes it. */
+void sr_retention_close(struct sr_retention *retention);
+
+static inline bool sr_retains_any(struct sr_retention retention)
+{
+    return retention.policy != NULL &&
+           (retention.policy->n_retained > 0 || retention.holds != NULL);
+}
+
+/* Returns the revision from which all keys that start with the key or pattern @key are retained,
  * or SR_NOT_RETAINED. */
-int64_t sr_retained_from(const Strongroom__V1__PolicyState *policy, struct sr_bytes key);
+int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key);
 /* Returns the latest revision from which a pattern or hold that existed at @time_ms retains, or -1.
- * @policy is not NULL. */
-int64_t sr_retained_by_time(const Strongroom__V1__PolicyState *policy, uint64_t time_ms);
+ */
+int64_t sr_retained_by_time(struct sr_retention retention, uint64_t time_ms);
 /* Returns the first revision of the history that @before retains and @after does not, or
  * SR_NOT_RETAINED. */
-int64_t sr_released_from(const Strongroom__V1__PolicyState *before,
-                         const Strongroom__V1__PolicyState *after);
+int64_t sr_released_from(struct sr_retention before, struct sr_retention after);
 
 /* ---- Purge markers ----
  *
@@ -54,9 +69,9 @@ bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_int
 
 /* ---- In a view. An error means that the store has failed. ---- */
 
-/* Returns a reference to the policy state (proto/shared.h). It may be newer than @view, which then
- * has more versions than it needs. */
-const Strongroom__V1__PolicyState *sr_view_policy(const struct sr_view *view);
+/* Returns references, for sr_retention_close. They may be newer than @view, which then has more
+ * versions than it needs. */
+struct sr_retention sr_view_retention(const struct sr_view *view);
 /* Returns the prefix of @key that is its subject. It is empty if there is none. */
 struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key);
 /* The epoch that the last erasure of the subject of @key started, or 0. */
@@ -66,13 +81,12 @@ uint32_t sr_view_erased_epoch(struct sr_view *view, struct sr_bytes key);
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
                        struct sr_err *err);
 /* Replaces the store's compact revision in @revision by that of @key. */
-int sr_key_compact_revision(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
+int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
                             struct sr_bytes key, int64_t *revision, struct sr_err *err);
 /* SR_NOT_FOUND, without @err: a compaction to @compact_revision removes @version. */
-int sr_check_retained(struct sr_view *view, const Strongroom__V1__PolicyState *policy,
-                      int64_t compact_revision, struct sr_bytes key,
-                      const struct sr_version *version, struct sr_err *err);
-/* The same, with the policy and the compact revision of @view. */
+int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64_t compact_revision,
+                      struct sr_bytes key, const struct sr_version *version, struct sr_err *err);
+/* The same, with the retention and the compact revision of @view. */
 int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_err *err);
 /* Finds the oldest stored version of @key at or after @revision, by bisection. It is zeroed if

@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "base/hex.h"
 #include "base/secret.h"
 #include "storage/audit/key_list.h"
@@ -156,6 +157,20 @@ static int audit_row(struct sr_control_install *install, const struct sr_control
                                  sr_buf_bytes(&description.keys), err);
 }
 
+/* The @row of an installed hold has the revision of its source, and needs that of this store. */
+static int set_retained_from(struct sr_control_install *install, struct sr_control_row *row,
+                             struct sr_err *err)
+{
+    Strongroom__ControlValue *value = NULL;
+    sr_arena_reset(&install->arena);
+    SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+    const Strongroom__V1__LegalHold *hold =
+        sr_hold_set_get(sr_control_current_holds(install), sr_bytes_from(value->hold->subject));
+    sr_check(hold != NULL);
+    row->retained_from = hold->revision;
+    return SR_OK;
+}
+
 /* Installing has stamped the rows as this cluster's. The original stamps replace those, or a later
  * takeover would prefer them to what their source has changed since. */
 static int store_rows(struct sr_control_install *install, struct sr_control_rows rows,
@@ -164,6 +179,9 @@ static int store_rows(struct sr_control_install *install, struct sr_control_rows
     for (size_t i = 0; i < rows.count; i++) {
         struct sr_control_row row = rows.list[i];
         row.revision = install->store->apply.revision;
+        if (row.id[0] == SR_CONTROL_KIND(HOLD) && row.value.size > 0) {
+            SR_TRY(set_retained_from(install, &row, err));
+        }
         sr_control_put(install->store, &row);
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
             SR_TRY(sr_control_install_flush(install, err));

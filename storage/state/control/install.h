@@ -51,7 +51,7 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
                             const struct sr_audit_origin *origin, struct sr_control_install **ret,
                             struct sr_err *err);
 /* The next two take the store again, because a restore reopens it. They flush it. SR_LIMIT: the
- * merged users, holds, or indexes exceed their limit. SR_CORRUPT, SR_FORMAT: a row is invalid.
+ * merged users or indexes exceed their limit. SR_CORRUPT, SR_FORMAT: a row is invalid.
  * Other errors are the store's. */
 int sr_control_install_rules(struct sr_control_install *install, struct sr_store *store,
                              struct sr_err *err);

@@ -76,6 +76,7 @@ static struct sr_control_install *install_of(struct sr_store *store, struct sr_b
     sr_arena_init(&install->arena, SR_APPLY_UNPACK_BYTES_MAX);
     sr_control_list_users(&no_users, sr_users_state_copy(store, &install->arena), own, own);
     sr_control_list_policy(&no_policy, policy, own, own);
+    sr_control_list_holds(sr_control_current_holds(install), own);
     sr_buf_append(own, replaced.data, replaced.size);
     sr_buf_append(&install->newer_list, rows.data, rows.size);
     sr_control_merge(own);

@@ -5,6 +5,7 @@
 #ifndef SR_STORAGE_STATE_CONTROL_INSTALL_INTERNAL_H
 #define SR_STORAGE_STATE_CONTROL_INSTALL_INTERNAL_H
 
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/control/install.h"
 #include "storage/state/control/values.h"
@@ -28,6 +29,12 @@ struct sr_control_install {
     uint64_t conflicting_erasures;
     uint64_t omitted; /* see sr_control_install_omit */
 };
+
+/* The store's current legal holds, until the next policy record is installed. */
+static inline struct sr_hold_set *sr_control_current_holds(const struct sr_control_install *install)
+{
+    return sr_retention_in(install->store->system_records[SR_SYSTEM_POLICY]).holds;
+}
 
 /* Consecutive rows of an index. */
 struct sr_control_rows {

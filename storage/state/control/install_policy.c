@@ -58,7 +58,7 @@ static int install_settings(struct sr_control_install *install, struct sr_err *e
     /* No pattern is dropped. A restore to an earlier point may be meant to get back the history
      * that an attacker's policy has released, and the first compaction would remove it again. */
     struct sr_policy none = sr_policy_defaults();
-    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
+    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = sr_retention_edit_of(store);
     sr_retention_follow(&edit, &next, &none, &policy, store->apply.compact_revision,
                         rows.list[0].time_ms);
     return sr_policy_state_install(store, next, err);
@@ -66,54 +66,25 @@ static int install_settings(struct sr_control_install *install, struct sr_err *e
 
 /* ---- Holds ---- */
 
-/* The next state, with the holds so far. Installing it for each of thousands would take seconds. */
 struct hold_editor {
-    Strongroom__V1__PolicyState next;
-    struct sr_retention_edit lists; /* that it borrows */
+    const struct sr_control_install *install;
+    Strongroom__V1__PolicyState *next;
+    struct sr_retention_edit *edit;
 };
 
-static void hold_editor_close(struct hold_editor *editor)
+static void release_if_removed(void *arg, const Strongroom__V1__LegalHold *hold)
 {
-    sr_retention_edit_close(&editor->lists);
-}
-
-/* Takes over the lists of @edit, which has changed @next. */
-static void keep_edit(struct hold_editor *editor, Strongroom__V1__PolicyState next,
-                      struct sr_retention_edit *edit)
-{
-    sr_retention_edit_close(&editor->lists);
-    editor->next = next;
-    editor->lists.patterns = SR_TAKE(edit->patterns);
-    editor->lists.holds = SR_TAKE(edit->holds);
-}
-
-static void release_hold(struct hold_editor *editor, struct sr_bytes subject)
-{
-    Strongroom__V1__PolicyState next = editor->next;
-    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
-    sr_retention_release(&edit, &next, subject);
-    keep_edit(editor, next, &edit);
-}
-
-/* The hold covers the history that this state has, whatever it covered at its source. The editor
- * borrows @hold. */
-static int place_hold(struct hold_editor *editor, Strongroom__V1__LegalHold *hold,
-                      int64_t compact_revision, struct sr_err *err)
-{
-    Strongroom__V1__PolicyState next = editor->next;
-    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {.hold = *hold};
-    if (!sr_retention_hold(&edit, &next, compact_revision)) {
-        return sr_err_set(err, SR_LIMIT, "the legal holds of all sources exceed %zu bytes",
-                          SR_HOLDS_BYTES_MAX);
+    const struct hold_editor *editor = arg;
+    struct sr_bytes subject = sr_bytes_from(hold->subject);
+    const struct sr_control_row *row = find_newer(editor->install, SR_CONTROL_KIND(HOLD), subject);
+    if (row != NULL && row->value.size == 0) {
+        sr_retention_release(editor->edit, editor->next, subject);
     }
-    *hold = edit.hold;
-    next.holds[sr_holds_up_to(&next, sr_bytes_from(hold->subject)) - 1] = hold;
-    keep_edit(editor, next, &edit);
-    return SR_OK;
 }
 
-/* Releases come first, because the new holds may need their space. A tombstone has no name, so the
- * state's holds are looked up among the rows. */
+/* A tombstone has no name, so the state's holds are looked up among the rows. A hold covers the
+ * history that this state has, whatever it covered at its source. SR_HOLDS_BYTES_MAX does not
+ * apply, because a takeover must neither fail nor drop a hold. */
 static int install_holds(struct sr_control_install *install, struct sr_err *err)
 {
     struct sr_store *store = install->store;
@@ -122,24 +93,19 @@ static int install_holds(struct sr_control_install *install, struct sr_err *err)
         return SR_OK;
     }
     SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
-    SR_AUTO(hold_editor_close) struct hold_editor editor = {.next = *old};
-    for (size_t i = 0; i < old->n_holds; i++) {
-        struct sr_bytes subject = sr_bytes_from(old->holds[i]->subject);
-        const struct sr_control_row *row = find_newer(install, SR_CONTROL_KIND(HOLD), subject);
-        if (row != NULL && row->value.size == 0) {
-            release_hold(&editor, subject);
-        }
-    }
+    Strongroom__V1__PolicyState next = *old;
+    SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = sr_retention_edit_of(store);
+    sr_hold_set_subtract(sr_control_current_holds(install), NULL, release_if_removed,
+                         &(struct hold_editor){install, &next, &edit});
     for (size_t i = 0; i < rows.count; i++) {
         Strongroom__ControlValue *value = NULL;
         if (rows.list[i].value.size > 0) {
+            sr_arena_reset(&install->arena);
             SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
-            int status = place_hold(&editor, value->hold, store->apply.compact_revision, err);
-            SR_TRY(sr_control_install_omit(install, status, "hold",
-                                           sr_bytes_from(value->hold->subject), err));
+            sr_retention_hold(&edit, &next, *value->hold, store->apply.compact_revision);
         }
     }
-    return sr_policy_state_install(store, editor.next, err);
+    return sr_policy_state_install_holds(store, next, edit.holds, err);
 }
 
 /* ---- Revocations ---- */

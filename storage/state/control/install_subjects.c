@@ -509,10 +509,12 @@ int sr_control_install_subjects(struct sr_control_install *install, struct sr_ke
 
 int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *policy =
-        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
-    for (size_t i = 0; i < policy->n_holds; i++) {
-        struct sr_bytes subject = sr_bytes_from(policy->holds[i]->subject);
+    SR_AUTO_PTR(sr_hold_set_unref)
+    struct sr_hold_set *holds = sr_hold_set_ref(sr_control_current_holds(install));
+    struct sr_bytes subject = {0};
+    const Strongroom__V1__LegalHold *hold = NULL;
+    while ((hold = sr_hold_set_after(holds, subject)) != NULL) {
+        subject = sr_bytes_from(hold->subject);
         struct sr_subject_info info = sr_subject_info_of(install->store->subjects, subject);
         uint8_t id[SR_CONTROL_ID_BYTES];
         sr_control_id(SR_CONTROL_KIND(HIDDEN), subject, id);

@@ -6,31 +6,37 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "proto/generation.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/control/values.h"
 
 /* The generation comes from the replicated membership, so all members compute the same stamp. */
-static void put_stamped(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_BYTES],
-                        struct sr_bytes value)
+static void put_row(struct sr_store *store, struct sr_control_row row)
 {
     SR_SHARED const Strongroom__Membership *membership =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     Strongroom__Generation generation =
         sr_generation_of(membership, membership->lineage, store->options.cluster_id);
     const struct sr_apply_context *context = store->apply_context;
-    struct sr_control_row row = {.stamp = {generation.number, generation.start_ms,
-                                           generation.cluster_id, store->apply.applied_index + 1},
-                                 .revision = store->apply.revision,
-                                 .time_ms = context->change_ms,
-                                 .value = value};
+    row.stamp = (struct sr_control_stamp){generation.number, generation.start_ms,
+                                          generation.cluster_id, store->apply.applied_index + 1};
+    row.revision = store->apply.revision;
+    row.time_ms = context->change_ms;
     if (context->author != NULL) {
         row.author = (struct sr_bytes){(const uint8_t *)context->author,
                                        strnlen(context->author, SR_ACTOR_BYTES_MAX)};
     }
-    memcpy(row.id, id, sizeof(row.id));
     sr_control_put(store, &row);
+}
+
+static void put_stamped(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_BYTES],
+                        struct sr_bytes value)
+{
+    struct sr_control_row row = {.value = value};
+    memcpy(row.id, id, sizeof(row.id));
+    put_row(store, row);
 }
 
 /* ---- System records ---- */
@@ -73,6 +79,40 @@ void sr_control_stamp_policy(struct sr_store *store, const Strongroom__V1__Polic
     SR_AUTO(sr_buf_wipe) struct sr_buf after_rows = {0};
     sr_control_list_policy(before, after, &before_rows, &after_rows);
     stamp_differences(store, &before_rows, &after_rows);
+}
+
+/* ---- Legal holds ---- */
+
+struct hold_change {
+    struct sr_store *store;
+    const struct sr_hold_set *after;
+};
+
+static void stamp_released(void *arg, const Strongroom__V1__LegalHold *hold)
+{
+    const struct hold_change *change = arg;
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    if (sr_hold_set_get(change->after, sr_bytes_from(hold->subject)) == NULL) {
+        sr_control_id(SR_CONTROL_KIND(HOLD), sr_bytes_from(hold->subject), id);
+        put_stamped(change->store, id, (struct sr_bytes){0});
+    }
+}
+
+static void stamp_placed(void *store, const Strongroom__V1__LegalHold *hold)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
+    struct sr_control_row row;
+    sr_control_list_hold(hold, &list);
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    sr_check(sr_control_row_read(&reader, &row));
+    put_row(store, row);
+}
+
+void sr_control_stamp_holds(struct sr_store *store, const struct sr_hold_set *before,
+                            const struct sr_hold_set *after)
+{
+    sr_hold_set_subtract(before, after, stamp_released, &(struct hold_change){store, after});
+    sr_hold_set_subtract(after, before, stamp_placed, store);
 }
 
 /* ---- Subjects ---- */

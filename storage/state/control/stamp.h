@@ -14,12 +14,15 @@
 #include "proto/policy.pb-c.h"
 #include "proto/users.pb-c.h"
 #include "storage/erasure/subject_table.h"
+#include "storage/mvcc/history/hold_set.h"
 #include "storage/mvcc/store.h"
 
 void sr_control_stamp_users(struct sr_store *store, const Strongroom__AuthState *before,
                             const Strongroom__AuthState *after);
 void sr_control_stamp_policy(struct sr_store *store, const Strongroom__V1__PolicyState *before,
                              const Strongroom__V1__PolicyState *after);
+void sr_control_stamp_holds(struct sr_store *store, const struct sr_hold_set *before,
+                            const struct sr_hold_set *after);
 
 /* The @pattern of these two is the subject pattern that matches the subject @id. */
 

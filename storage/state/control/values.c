@@ -331,11 +331,26 @@ void sr_control_list_users(const Strongroom__AuthState *before, const Strongroom
 
 /* ---- The policy record ---- */
 
-static void list_hold(const void *state, void *message, struct sr_buf *out)
+void sr_control_list_hold(const Strongroom__V1__LegalHold *hold, struct sr_buf *out)
 {
-    (void)state;
-    Strongroom__ControlValue value = SR_CONTROL_VALUE(HOLD, hold, message);
-    sr_control_list_value(&value, out);
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    Strongroom__V1__LegalHold portable = *hold;
+    portable.revision = 0;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(HOLD, hold, &portable);
+    struct sr_control_row row = {.value = sr_message_append(&packed, &value.base),
+                                 .retained_from = hold->revision};
+    sr_control_id(SR_CONTROL_KIND(HOLD), sr_bytes_from(hold->subject), row.id);
+    sr_control_row_pack(&row, out);
+}
+
+static void list_hold(void *out, const Strongroom__V1__LegalHold *hold)
+{
+    sr_control_list_hold(hold, out);
+}
+
+void sr_control_list_holds(const struct sr_hold_set *holds, struct sr_buf *out)
+{
+    sr_hold_set_subtract(holds, NULL, list_hold, out);
 }
 
 /* The grace period advances every second, and restarts in a takeover anyway. */
@@ -401,9 +416,6 @@ void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
     }
     list_revocations(before, common, before_rows);
     list_revocations(after, common, after_rows);
-    list_changed((struct messages){before->holds, before->n_holds, before},
-                 (struct messages){after->holds, after->n_holds, after}, list_hold, before_rows,
-                 after_rows);
     list_changed((struct messages){before->pending, before->n_pending, before},
                  (struct messages){after->pending, after->n_pending, after}, list_action,
                  before_rows, after_rows);

@@ -15,6 +15,7 @@
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
 #include "storage/mvcc/control/rows.h"
+#include "storage/mvcc/history/hold_set.h"
 #include "storage/policy/policy.h"
 
 /* The kind of a row, such as SR_CONTROL_KIND(HOLD). It is the first byte of its ID. */
@@ -27,6 +28,9 @@ void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name
                    uint8_t ret[SR_CONTROL_ID_BYTES]);
 /* Lists the row that has @value, which must not be an erasure. */
 void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf *out);
+/* Lists the row of @hold, or of each of @holds. */
+void sr_control_list_hold(const Strongroom__V1__LegalHold *hold, struct sr_buf *out);
+void sr_control_list_holds(const struct sr_hold_set *holds, struct sr_buf *out);
 /* Unpacks the value of @row, which is no tombstone, into @arena. SR_FORMAT: a later version wrote
  * it. SR_CORRUPT: it is malformed, or does not belong to the row's ID. */
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,

@@ -113,7 +113,7 @@ static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_byte
  * its keys applies. */
 static uint64_t deadline_of(const struct page *page, struct sr_bytes subject)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *state = sr_view_policy(page->view);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(page->view);
     uint64_t period_ms = 0;
     bool is_covered = false;
     for (unsigned i = 0; i < page->policy->storage.retention_count; i++) {
@@ -124,7 +124,7 @@ static uint64_t deadline_of(const struct page *page, struct sr_bytes subject)
             period_ms = rule->period_ms;
         }
     }
-    return is_covered && period_ms < page->now_ms && sr_hold_of(state, subject) == NULL
+    return is_covered && period_ms < page->now_ms && sr_hold_of(retention.holds, subject) == NULL
                ? page->now_ms - period_ms
                : 0;
 }

@@ -342,8 +342,9 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         return destroy(step, err);
     }
     const struct sr_hidden_subject *hidden = step->hidden;
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(step->change.view);
-    bool is_held = sr_hold_of(policy, step->keys.begin) != NULL;
+    SR_AUTO(sr_retention_close)
+    struct sr_retention retention = sr_view_retention(step->change.view);
+    bool is_held = sr_hold_of(retention.holds, step->keys.begin) != NULL;
     if (is_held && kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         step->error = SR_API_SUBJECT_HELD;
     } else if (hidden == NULL && step->command->unchanged_since > 0) {

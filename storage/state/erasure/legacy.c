@@ -15,10 +15,10 @@
 static int is_legacy(const struct sr_change *change, struct sr_bytes key, int64_t revision,
                      bool *ret, struct sr_err *err)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(change->view);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(change->view);
     int64_t compacted = change->compact_revision;
     struct sr_version version;
-    SR_TRY(sr_key_compact_revision(change->view, policy, key, &compacted, err));
+    SR_TRY(sr_key_compact_revision(change->view, retention, key, &compacted, err));
     int status = sr_view_get_any(change->view, key, revision > compacted ? revision : compacted,
                                  &version, err);
     if (status == SR_NOT_FOUND && compacted < change->compact_revision) {

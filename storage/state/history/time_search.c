@@ -58,8 +58,8 @@ static int start(struct sr_time_search *search, struct sr_view *view, struct sr_
 static int reach_retained(struct sr_time_search *search, struct sr_view *view, struct sr_work *work,
                           struct sr_err *err)
 {
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
-    int64_t from = sr_retained_by_time(policy, search->time_ms);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    int64_t from = sr_retained_by_time(retention, search->time_ms);
     struct sr_version next;
     int status = from > search->revision ? probe(view, search->revision + 1, work, &next, err)
                                          : SR_NOT_FOUND;

@@ -36,7 +36,7 @@ struct page {
     struct sr_work work;
     int64_t left;     /* how many more versions fit */
     int64_t revision; /* of the first page */
-    const Strongroom__V1__PolicyState *policy;
+    struct sr_retention retention;
     int64_t compacted; /* the compact revision of the current key */
     struct sr_read_guard guard;
 };
@@ -118,7 +118,7 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
         sr_view_hides(view, key) == NULL && !sr_key_is_internal(key) ? SR_OK : SR_NOT_FOUND;
 
     page->compacted = sr_view_compact_revision(view);
-    SR_TRY(sr_key_compact_revision(view, page->policy, key, &page->compacted, err));
+    SR_TRY(sr_key_compact_revision(view, page->retention, key, &page->compacted, err));
     while (status == SR_OK && revision > 0 && revision >= page->compacted) {
         struct sr_version version;
         size_t size = page->body->size;
@@ -186,10 +186,10 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
     struct sr_interval interval = {sr_bytes_from(request->key), sr_bytes_from(request->range_end)};
     struct sr_reader token = sr_reader_of(request->page_token.data, request->page_token.len);
     bool resumes = request->page_token.len > 0;
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_view_policy(view);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
     SR_AUTO(sr_authors_close) struct sr_authors authors = {0};
     struct page page = {.request = request,
-                        .policy = policy,
+                        .retention = retention,
                         .view = view,
                         .authors = shows_authors ? &authors : NULL,
                         .body = body,

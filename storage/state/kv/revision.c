@@ -63,8 +63,7 @@ int sr_change_end(struct sr_change *change, struct sr_err *err)
 static void note_obsolete(struct sr_change *change, struct sr_bytes key, size_t value_size)
 {
     const struct sr_system_record *policy = change->store->system_records[SR_SYSTEM_POLICY];
-    if (change->cost != NULL &&
-        (policy == NULL || sr_retained_from(policy->message, key) == SR_NOT_RETAINED)) {
+    if (change->cost != NULL && sr_retained_from(sr_retention_in(policy), key) == SR_NOT_RETAINED) {
         change->cost->obsolete_bytes += sr_share_version_bytes(key.size, value_size);
     }
 }

@@ -22,12 +22,13 @@ static enum sr_api_error check_request(struct sr_bytes name, const char *reason)
 }
 
 /* The cancellation gets an audit entry of its own. */
-static int cancel_erasure(struct sr_hold_step *step, Strongroom__Command part, struct sr_err *err)
+static int cancel_erasure(struct sr_hold_step *step, const Strongroom__V1__LegalHold *hold,
+                          Strongroom__Command part, struct sr_err *err)
 {
     Strongroom__ErasureErase cancel = STRONGROOM__ERASURE_ERASE__INIT;
-    cancel.subject = step->edit.hold.subject;
-    cancel.reason = step->edit.hold.reason;
-    cancel.requester = step->edit.hold.requester;
+    cancel.subject = hold->subject;
+    cancel.reason = hold->reason;
+    cancel.requester = hold->requester;
     cancel.random = (ProtobufCBinaryData){SR_KEY_BYTES, part.policy->random.data};
     Strongroom__ErasureChange erasure = SR_ERASURE_CHANGE(CANCEL, cancel, &cancel);
     part.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
@@ -41,16 +42,25 @@ static int cancel_erasure(struct sr_hold_step *step, Strongroom__Command part, s
     return SR_OK;
 }
 
+/* A takeover can leave more holds than the limit. Placing one again must still cancel its release.
+ */
+static bool has_space(const struct sr_hold_set *holds, const Strongroom__V1__LegalHold *hold)
+{
+    const Strongroom__V1__LegalHold *earlier = sr_hold_set_get(holds, sr_bytes_from(hold->subject));
+    size_t freed = earlier != NULL ? sr_hold_cost(earlier) : 0;
+    return sr_hold_cost(hold) <= freed ||
+           sr_hold_set_summary(holds).cost - freed + sr_hold_cost(hold) <= SR_HOLDS_BYTES_MAX;
+}
+
 int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command, char *requester,
                   struct sr_err *err)
 {
-    Strongroom__V1__LegalHold *hold = &step->edit.hold;
-    strongroom__v1__legal_hold__init(hold);
+    Strongroom__V1__LegalHold *hold = &(Strongroom__V1__LegalHold)STRONGROOM__V1__LEGAL_HOLD__INIT;
     hold->subject = command->policy->hold->subject;
     hold->reason = command->policy->hold->reason;
     hold->requester = requester;
     struct sr_bytes subject = sr_bytes_from(hold->subject);
-    const Strongroom__V1__LegalHold *earlier = sr_hold_of(step->next, subject);
+    const Strongroom__V1__LegalHold *earlier = sr_hold_of(step->edit.holds, subject);
     hold->time_ms = earlier != NULL ? earlier->time_ms : command->wall_ms;
     hold->erased_epoch = sr_subject_info_of(step->change->store->subjects, subject).erased;
     *step->error = check_request(subject, hold->reason);
@@ -61,10 +71,13 @@ int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command,
         *step->error = SR_API_NOT_A_SUBJECT;
     } else if (memmem(subject.data, subject.size, "*/", 2) != NULL) {
         *step->error = SR_API_HOLD_NAME; /* it would seem to cover a retained pattern */
-    } else if (!sr_retention_hold(&step->edit, step->next, step->change->compact_revision)) {
+    } else if (!has_space(step->edit.holds, hold)) {
         *step->error = SR_API_TOO_MANY_HOLDS;
-    } else if (sr_view_find_hidden(step->change->view, subject) != NULL) {
-        SR_TRY(cancel_erasure(step, *command, err));
+    } else {
+        sr_retention_hold(&step->edit, step->next, *hold, step->change->compact_revision);
+        if (sr_view_find_hidden(step->change->view, subject) != NULL) {
+            SR_TRY(cancel_erasure(step, hold, *command, err));
+        }
     }
     struct sr_change change = *step->change;
     if (*step->error == SR_API_NONE && change.store->apply.revision == change.base_revision) {
@@ -114,7 +127,7 @@ int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__Pendin
                          struct sr_err *err)
 {
     struct sr_bytes name = name_of(action);
-    const Strongroom__V1__LegalHold *hold = sr_hold_of(step->next, name);
+    const Strongroom__V1__LegalHold *hold = sr_hold_of(step->edit.holds, name);
     *step->error = check_request(name, is_purge(action) ? action->purge->reason
                                                         : action->release_hold->reason);
     if (*step->error != SR_API_NONE) {

@@ -14,7 +14,7 @@ struct sr_hold_step {
     struct sr_change *change;
     Strongroom__V1__PolicyState *next; /* which the caller installs, unless there is an error */
     enum sr_api_error *error;
-    struct sr_retention_edit edit; /* the caller closes it */
+    struct sr_retention_edit edit; /* the caller opens, installs, and closes it */
     int64_t record_revision;       /* of the newest version, after a purge is checked */
 };
 

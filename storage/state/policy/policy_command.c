@@ -613,14 +613,17 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                         .command = command,
                         .current = old->version > 0 ? sr_policy_current(store) : &defaults,
                         .next = *old,
-                        .holds = {.change = change, .next = &step.next, .error = &step.error},
+                        .holds = {.change = change,
+                                  .next = &step.next,
+                                  .error = &step.error,
+                                  .edit = sr_retention_edit_of(store)},
                         .err = err};
     sr_pending_open(&step.pending, &step.next);
     step.indexes = sr_index_editor_new(store, &step.next);
     SR_TRY(dispatch(&step));
     if (step.error == SR_API_NONE) {
         respond(&step, reply);
-        SR_TRY(sr_policy_state_install(store, step.next, err));
+        SR_TRY(sr_policy_state_install_holds(store, step.next, step.holds.edit.holds, err));
     }
     *ret_error = step.error;
     return SR_OK;

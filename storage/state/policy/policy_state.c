@@ -11,6 +11,7 @@
 #include "proto/message.h"
 #include "proto/pending_action.h"
 #include "proto/subject.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/index/extract.h"
@@ -79,7 +80,16 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
                             struct sr_err *err)
 {
+    struct sr_retention current = sr_retention_in(store->system_records[SR_SYSTEM_POLICY]);
+    return sr_policy_state_install_holds(store, next, current.holds, err);
+}
+
+int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__PolicyState next,
+                                  struct sr_hold_set *holds, struct sr_err *err)
+{
     next.epoch++;
+    next.hold_count = sr_hold_set_summary(holds).count;
+    next.hold_digest = sr_hold_set_summary(holds).digest;
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_system_record *record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
@@ -91,6 +101,9 @@ int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState 
     SR_SHARED const Strongroom__V1__PolicyState *before =
         sr_system_record_current(store, SR_SYSTEM_POLICY);
     sr_control_stamp_policy(store, before, record->message);
+    sr_control_stamp_holds(store, sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).holds,
+                           holds);
+    record->holds = sr_hold_set_ref(holds);
     return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_POLICY, record,
                                     err);
 }

@@ -44,6 +44,9 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
  * differs. Fails only if the store fails. */
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
                             struct sr_err *err);
+/* The same, and replaces the legal holds by @holds. The caller keeps its reference. */
+int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__PolicyState next,
+                                  struct sr_hold_set *holds, struct sr_err *err);
 /* Removes the settings and the pending actions, so that a new cluster takes its initial policy.
  * Revocations, indexes, retained patterns, and holds stay. Fails only if the store fails. */
 int sr_policy_state_drop_settings(struct sr_store *store, struct sr_err *err);

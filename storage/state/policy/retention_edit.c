@@ -7,14 +7,22 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/control.pb-c.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
+#include "storage/mvcc/history/hold_rows.h"
+
+struct sr_retention_edit sr_retention_edit_of(const struct sr_store *store)
+{
+    struct sr_retention current = sr_retention_in(store->system_records[SR_SYSTEM_POLICY]);
+    return (struct sr_retention_edit){.holds = sr_hold_set_ref(current.holds)};
+}
 
 void sr_retention_edit_close(struct sr_retention_edit *edit)
 {
     sr_free(edit->patterns);
-    sr_free(edit->holds);
+    sr_hold_set_unref(edit->holds);
 }
 
 static int64_t smaller(int64_t a, int64_t b)
@@ -22,26 +30,17 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Gives @state lists of its own, without the hold on @subject, and with space for @more
- * further items in each. */
-static void copy_lists(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
-                       struct sr_bytes subject, size_t more)
+/* Gives @state a list of patterns of its own, with space for @more. */
+static void copy_patterns(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
+                          size_t more)
 {
-    size_t kept = 0;
-    sr_check(edit->holds == NULL);
-    edit->patterns =
+    Strongroom__V1__RetainedKeys **patterns =
         sr_calloc(state->n_retained + more + 1, sizeof(Strongroom__V1__RetainedKeys *));
-    edit->holds = sr_calloc(state->n_holds + more + 1, sizeof(Strongroom__V1__LegalHold *));
     for (size_t i = 0; i < state->n_retained; i++) {
-        edit->patterns[i] = state->retained[i];
+        patterns[i] = state->retained[i];
     }
-    for (size_t i = 0; i < state->n_holds; i++) {
-        edit->holds[kept] = state->holds[i];
-        kept += !sr_bytes_equal(sr_bytes_from(state->holds[i]->subject), subject);
-    }
-    state->retained = edit->patterns;
-    state->holds = edit->holds;
-    state->n_holds = kept;
+    sr_free(edit->patterns);
+    state->retained = edit->patterns = patterns;
 }
 
 static Strongroom__V1__RetainedKeys *find_pattern(const Strongroom__V1__PolicyState *state,
@@ -55,7 +54,7 @@ static Strongroom__V1__RetainedKeys *find_pattern(const Strongroom__V1__PolicySt
     return NULL;
 }
 
-static bool is_needed(const Strongroom__V1__PolicyState *state,
+static bool is_needed(const Strongroom__V1__PolicyState *state, const struct sr_hold_set *holds,
                       const Strongroom__V1__RetainedKeys *pattern)
 {
     struct sr_bytes keys = sr_bytes_of(pattern->keys);
@@ -65,17 +64,13 @@ static bool is_needed(const Strongroom__V1__PolicyState *state,
         needed = !other->removed && other->revision > pattern->revision &&
                  sr_key_patterns_overlap(keys, sr_bytes_of(other->keys));
     }
-    for (size_t i = 0; !needed && i < state->n_holds; i++) {
-        needed = state->holds[i]->revision > pattern->revision &&
-                 sr_key_patterns_overlap(keys, sr_bytes_from(state->holds[i]->subject));
-    }
-    return needed;
+    return needed || sr_hold_set_overlaps(holds, keys, pattern->revision);
 }
 
-static void drop_unneeded(Strongroom__V1__PolicyState *state)
+static void drop_unneeded(Strongroom__V1__PolicyState *state, const struct sr_hold_set *holds)
 {
     for (size_t i = state->n_retained; i-- > 0;) {
-        if (!is_needed(state, state->retained[i])) {
+        if (!is_needed(state, holds, state->retained[i])) {
             state->retained[i] = state->retained[--state->n_retained];
         }
     }
@@ -94,7 +89,7 @@ void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyS
                          const struct sr_policy *from, const struct sr_policy *to,
                          int64_t compact_revision, uint64_t wall_ms)
 {
-    copy_lists(edit, state, (struct sr_bytes){0}, to->storage.retention_count);
+    copy_patterns(edit, state, to->storage.retention_count);
     for (unsigned i = 0; i < from->storage.retention_count; i++) {
         Strongroom__V1__RetainedKeys *pattern =
             find_pattern(state, from->storage.retention[i].keys);
@@ -110,91 +105,96 @@ void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyS
             strongroom__v1__retained_keys__init(pattern);
             pattern->keys = keys;
             pattern->time_ms = wall_ms;
-            pattern->revision =
-                smaller(compact_revision, sr_retained_from(state, sr_bytes_of(keys)));
+            pattern->revision = smaller(
+                compact_revision,
+                sr_retained_from((struct sr_retention){state, edit->holds}, sr_bytes_of(keys)));
             state->retained[state->n_retained++] = pattern;
         }
         pattern->removed = false;
     }
-    drop_unneeded(state);
+    drop_unneeded(state, edit->holds);
 }
 
-/* False: it would exceed SR_HOLDS_BYTES_MAX. */
-static bool insert_hold(Strongroom__V1__PolicyState *state, Strongroom__V1__LegalHold *hold)
+void sr_retention_hold(struct sr_retention_edit *edit, const Strongroom__V1__PolicyState *state,
+                       Strongroom__V1__LegalHold hold, int64_t compact_revision)
 {
-    size_t bytes = 4 + strongroom__v1__legal_hold__get_packed_size(hold);
-    for (size_t i = 0; i < state->n_holds; i++) {
-        bytes += 4 + strongroom__v1__legal_hold__get_packed_size(state->holds[i]);
-    }
-    if (bytes > SR_HOLDS_BYTES_MAX) {
-        return false;
-    }
-    size_t at = sr_holds_up_to(state, sr_bytes_from(hold->subject));
-    for (size_t i = state->n_holds++; i > at; i--) {
-        state->holds[i] = state->holds[i - 1];
-    }
-    state->holds[at] = hold;
-    return true;
-}
-
-bool sr_retention_hold(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
-                       int64_t compact_revision)
-{
-    struct sr_bytes subject = sr_bytes_from(edit->hold.subject);
-    edit->hold.revision = smaller(compact_revision, sr_retained_from(state, subject));
-    copy_lists(edit, state, subject, 1);
-    return insert_hold(state, &edit->hold);
+    struct sr_retention retention = {state, edit->holds};
+    hold.revision =
+        smaller(compact_revision, sr_retained_from(retention, sr_bytes_from(hold.subject)));
+    sr_hold_set_put(&edit->holds, &hold);
 }
 
 void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                           struct sr_bytes subject)
 {
-    copy_lists(edit, state, subject, 0);
-    drop_unneeded(state);
+    sr_hold_set_remove(&edit->holds, subject);
+    copy_patterns(edit, state, 0);
+    drop_unneeded(state, edit->holds);
 }
 
 /* ---- Restoring ---- */
 
-/* Extends the patterns and holds of @later to all history that the restored point has. */
-static void cover_point(Strongroom__V1__PolicyState *later,
-                        const Strongroom__V1__PolicyState *point, int64_t compact_revision)
+/* Returns the revision from which the restored point has the history of @keys, or @revision if that
+ * is earlier. */
+static int64_t cover(struct sr_retention point, int64_t compact_revision, struct sr_bytes keys,
+                     int64_t revision)
 {
-    for (size_t i = 0; i < later->n_retained; i++) {
-        Strongroom__V1__RetainedKeys *pattern = later->retained[i];
-        pattern->revision = smaller(smaller(pattern->revision, compact_revision),
-                                    sr_retained_from(point, sr_bytes_of(pattern->keys)));
-    }
-    for (size_t i = 0; i < later->n_holds; i++) {
-        Strongroom__V1__LegalHold *hold = later->holds[i];
-        hold->revision = smaller(smaller(hold->revision, compact_revision),
-                                 sr_retained_from(point, sr_bytes_from(hold->subject)));
-    }
+    return smaller(smaller(revision, compact_revision), sr_retained_from(point, keys));
 }
 
-struct sr_bytes sr_retention_restore(struct sr_bytes later, struct sr_bytes point,
-                                     int64_t compact_revision, struct sr_buf *out)
+/* Extends the holds of @store, and adds them to @holds. Their rows keep their stamps. */
+static int cover_holds(struct sr_store *store, struct sr_retention point, int64_t compact_revision,
+                       struct sr_hold_set **holds, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf rows = {0};
+    SR_TRY(sr_hold_rows_read(store, &rows, err));
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    struct sr_control_row row;
+    while (sr_control_row_read(&reader, &row)) {
+        SR_SHARED const Strongroom__ControlValue *value =
+            sr_shared_unpack(&strongroom__control_value__descriptor, row.value);
+        if (value == NULL || value->kind_case != STRONGROOM__CONTROL_VALUE__KIND_HOLD) {
+            return sr_err_set(err, SR_CORRUPT, "control: malformed legal hold");
+        }
+        Strongroom__V1__LegalHold hold = *value->hold;
+        hold.revision =
+            cover(point, compact_revision, sr_bytes_from(hold.subject), row.retained_from);
+        if (hold.revision != row.retained_from) {
+            row.retained_from = hold.revision;
+            sr_control_put(store, &row);
+        }
+        sr_hold_set_put(holds, &hold);
+    }
+    return SR_OK;
+}
+
+int sr_retention_restore(struct sr_store *store, struct sr_bytes later, struct sr_retention point,
+                         int64_t compact_revision, struct sr_buf *out, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *unpacked =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor, later);
-    SR_SHARED const Strongroom__V1__PolicyState *earlier =
-        sr_shared_unpack(&strongroom__v1__policy_state__descriptor, point);
-    if (later.size == 0) {
-        return point;
-    }
-    if (unpacked == NULL || earlier == NULL) {
-        return later; /* installing it reports the corruption */
+    if (unpacked == NULL || point.policy == NULL) {
+        return sr_err_set(err, SR_CORRUPT, "policy: malformed");
     }
     SR_SHARED Strongroom__V1__PolicyState *covering = sr_shared_copy(&unpacked->base);
-    cover_point(covering, earlier, compact_revision);
-
     SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
     Strongroom__V1__PolicyState state = *covering;
-    copy_lists(&edit, &state, (struct sr_bytes){0}, earlier->n_retained);
-    for (size_t i = 0; i < earlier->n_retained; i++) {
-        if (find_pattern(&state, earlier->retained[i]->keys) == NULL) {
-            state.retained[state.n_retained++] = earlier->retained[i];
+    for (size_t i = 0; i < state.n_retained; i++) {
+        Strongroom__V1__RetainedKeys *pattern = state.retained[i];
+        pattern->revision =
+            cover(point, compact_revision, sr_bytes_of(pattern->keys), pattern->revision);
+    }
+    /* The count stays, so that loading the holds still notices a missing row. */
+    SR_TRY(cover_holds(store, point, compact_revision, &edit.holds, err));
+    state.hold_digest = sr_hold_set_summary(edit.holds).digest;
+
+    copy_patterns(&edit, &state, point.policy->n_retained);
+    for (size_t i = 0; i < point.policy->n_retained; i++) {
+        if (find_pattern(&state, point.policy->retained[i]->keys) == NULL) {
+            state.retained[state.n_retained++] = point.policy->retained[i];
         }
     }
     sr_buf_clear(out);
-    return sr_message_append(out, &state.base);
+    sr_message_append(out, &state.base);
+    return SR_OK;
 }

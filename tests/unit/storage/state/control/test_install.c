@@ -448,7 +448,7 @@ static void a_later_policy_and_a_released_hold_are_installed(void **state)
     struct sr_control_installed installed = merge_other();
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
     assert_int_equal(installed.holds, 1);
-    assert_int_equal(policy->n_holds + policy->n_pending, 0);
+    assert_int_equal(policy->hold_count + policy->n_pending, 0);
     assert_int_equal(policy->version, 2);
     assert_int_equal(sr_policy_current(own.store)->auth.password_min_length, 40);
 }
@@ -687,7 +687,7 @@ static void a_promotion_installs_rows_only_in_its_own_entry(void **state)
     applied(&own, promotion_of_west(&own));
     apply_fails(&own, install_command(&changes), SR_API_MEMBER_INVALID);
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
-    assert_int_equal(policy->n_holds, 0);
+    assert_int_equal(policy->hold_count, 0);
 }
 
 static void a_promotion_erases_below_a_pattern_that_its_source_lacks(void **state)
@@ -722,7 +722,7 @@ static void a_promotion_omits_what_the_state_cannot_take_and_installs_the_rest(v
     sr_control_list_value(&value, &changes.rows);
     assert_int_equal(promote_with(&changes), SR_API_NONE);
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
-    assert_int_equal(policy->n_holds, 1);
+    assert_int_equal(policy->hold_count, 1);
     assert_int_equal(policy->version, 1);
     assert_int_equal(omitted_changes(), 2);
 }

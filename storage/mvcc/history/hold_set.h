@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Orders the legal holds by their subjects (decision 0207). On disk, a hold is only its control
+ * row; a set is the index of those rows in memory (hold_rows.h).
+ *
+ * Sets are immutable and reference-counted, so any thread may use them. NULL is the empty set. An
+ * operation takes logarithmic time, unless it says otherwise. A hold that a function returns is
+ * valid as long as its set.
+ */
+#ifndef SR_STORAGE_MVCC_HISTORY_HOLD_SET_H
+#define SR_STORAGE_MVCC_HISTORY_HOLD_SET_H
+
+#include "base/buf.h"
+#include "base/cleanup.h"
+#include "proto/policy.pb-c.h"
+
+struct sr_hold_set;
+
+struct sr_hold_summary {
+    size_t count;
+    size_t cost;     /* the sum of sr_hold_cost */
+    uint64_t digest; /* of all fields of all holds, whatever the order in which they were added */
+};
+
+/* Returns what @hold counts toward SR_HOLDS_BYTES_MAX, which is about its memory. */
+size_t sr_hold_cost(const Strongroom__V1__LegalHold *hold);
+
+struct sr_hold_set *sr_hold_set_ref(struct sr_hold_set *set);
+void sr_hold_set_unref(struct sr_hold_set *set);
+SR_DEFINE_AUTO_PTR(sr_hold_set_unref, struct sr_hold_set *);
+
+/* These replace the reference in @set. Other references still see the earlier set. */
+
+/* Adds a copy of @hold, in place of any hold on the same subject. */
+void sr_hold_set_put(struct sr_hold_set **set, const Strongroom__V1__LegalHold *hold);
+void sr_hold_set_remove(struct sr_hold_set **set, struct sr_bytes subject);
+
+struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set);
+/* Returns the hold on exactly @subject, or NULL. */
+const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
+                                                 struct sr_bytes subject);
+/* Returns the hold on the subject of @key, or NULL. */
+const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struct sr_bytes key);
+/* Returns the first hold whose subject sorts after @key, or NULL. */
+const Strongroom__V1__LegalHold *sr_hold_set_after(const struct sr_hold_set *set,
+                                                   struct sr_bytes key);
+
+/* Calls @visit, in order, for each hold of @set that @other lacks or has with other fields. If one
+ * set was derived from the other, the cost depends only on the number of changes. */
+void sr_hold_set_subtract(const struct sr_hold_set *set, const struct sr_hold_set *other,
+                          void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold),
+                          void *arg);
+
+/* The next two skip what cannot change the result, but visit every hold in the worst case. */
+
+/* Returns the highest of @revision and the revisions of the holds placed by @time_ms. */
+int64_t sr_hold_set_latest_by(const struct sr_hold_set *set, uint64_t time_ms, int64_t revision);
+/* Whether a hold with a revision above @revision overlaps the key pattern @keys. */
+bool sr_hold_set_overlaps(const struct sr_hold_set *set, struct sr_bytes keys, int64_t revision);
+
+#endif
