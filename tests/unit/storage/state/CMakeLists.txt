@@ -12,6 +12,7 @@ strongroom_test(key_copies erasure/test_key_copies.c sr_archive LABELS single-th
 strongroom_test(hidden erasure/test_hidden.c sr_archive LABELS single-threaded)
 strongroom_test(state_history history/test_history.c sr_archive LABELS single-threaded)
 strongroom_test(retained_history history/test_retention.c sr_archive LABELS single-threaded)
+strongroom_test(legal_holds history/test_holds.c sr_archive LABELS bulky)
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)
 strongroom_test(state_index index/test_index.c sr_archive LABELS single-threaded)
 strongroom_test(range kv/test_range.c sr_archive LABELS single-threaded)

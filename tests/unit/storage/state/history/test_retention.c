@@ -409,18 +409,12 @@ static void a_purge_keeps_what_is_written_after_its_request(void **state)
     }
 }
 
-static void holds_are_validated_and_bounded(void **state)
+static void holds_are_validated(void **state)
 {
-    char subject[SR_HOLD_NAME_BYTES_MAX];
     applied(*state, policy_init(AT_ONCE));
     apply_fails(*state, place_hold("p/1"), SR_API_NOT_A_SUBJECT);
     apply_fails(*state, place_hold("p/*/"), SR_API_HOLD_NAME);
     apply_fails(*state, release_hold("p/1/"), SR_API_SUBJECT_NOT_HELD);
-    for (int i = 0; i <= 65; i++) {
-        (void)snprintf(subject, sizeof(subject), "p/%03990d/", i);
-        assert_int_equal(apply(*state, place_hold(subject))->error,
-                         i < 65 ? SR_API_NONE : SR_API_TOO_MANY_HOLDS);
-    }
 }
 
 static size_t count_due(struct fixture *fixture, uint64_t now_ms)
@@ -527,7 +521,7 @@ int main(void)
         TEST(an_erasure_compacts_only_for_retained_values_without_a_subject_key),
         TEST(an_erasure_finds_the_copy_of_such_a_value_after_a_purge),
         TEST(a_purge_keeps_what_is_written_after_its_request),
-        TEST(holds_are_validated_and_bounded),
+        TEST(holds_are_validated),
         TEST(a_subject_is_due_after_its_last_put_or_delete),
         TEST(a_compacted_delete_makes_no_subject_due),
         TEST(a_purged_version_has_the_same_error_before_and_after_its_removal),
