@@ -4,7 +4,7 @@
  * row; a set is the index of those rows in memory (hold_rows.h).
  *
  * Sets are immutable and reference-counted, so any thread may use them. NULL is the empty set. An
- * operation takes logarithmic time, unless it says otherwise. A hold that a function returns is
+ * operation takes logarithmic time, unless noted otherwise. A hold that a function returns is
  * valid as long as its set.
  */
 #ifndef SR_STORAGE_MVCC_HISTORY_HOLD_SET_H
