@@ -24,7 +24,7 @@ add_executable(strongroom
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
     offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
-    offline/recover.c offline/restore.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
+    offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/unseal.c
     policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c

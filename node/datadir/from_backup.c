@@ -126,6 +126,9 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
         (struct sr_create_source){plan->cluster_id, &previous, restore->takeover}, err));
     describe_origin(restore, &create.origin);
     SR_TRY(make_state(restore, &create, &created.result, err));
+    if (restore->confirm != NULL) {
+        SR_TRY(restore->confirm(restore->confirm_arg, &created.result, err));
+    }
     SR_TRY(sr_create_finish(&create, &point, err));
     created.result.staged.merged = create.merged;
     created.cluster_id = create.cluster_id;

@@ -29,6 +29,10 @@ struct sr_restore {
     bool drops_policy;                 /* as in struct sr_staged_options */
     uint64_t rehearsal_ms;             /* when the rehearsal started; 0: this is none */
     struct sr_create_takeover takeover;
+    /* Called with what was built, before the takeover is announced or anything is installed. An
+     * error abandons the restore. Optional. */
+    int (*confirm)(void *arg, const struct sr_stage_result *result, struct sr_err *err);
+    void *confirm_arg;
     /* For sr_fetch_all.progress and sr_stage.progress. */
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);

@@ -5,13 +5,18 @@
  * docs/operations/disaster.md.
  *
  *   read the manifests ──► print a plan ──► plan the takeover ──► download the missing archives
- *     ──► build the data directory in DATA_DIR.restoring ──► announce it ──► rename it
+ *     ──► build the data directory in DATA_DIR.restoring ──► consent ──► announce it ──► rename it
+ *
+ * Whatever is corrupt or missing at every target is skipped, and becomes a loss (decision 0206).
+ * Any other error may be transient, and fails the command. Some losses appear only during the
+ * download or the build, so the consent that counts is the one just before the announcement.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,6 +29,7 @@
 #include "client/cli/backup/restore_print.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
+#include "client/cli/offline/restore_losses.h"
 #include "client/cli/offline/takeover.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
@@ -34,7 +40,7 @@
 #include "storage/backup/restore/archive_start.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
 
-/* How many corrupt archives --salvage skips. More indicate a different problem. */
+/* How many corrupt archives a restore skips. More indicate a different problem. */
 #define RESTORE_EXCLUDED_MAX 64
 /* The default number of concurrent downloads. Most objects are small, so latency dominates. */
 #define PARALLEL 8
@@ -49,15 +55,23 @@ struct restore {
     const char *fetch_dir; /* --work */
     bool dry_run;
     struct sr_policy old_policy; /* of the newest backup; the takeover borrows from it */
+    const char *accepted;        /* --accept */
     struct takeover takeover;
+    struct takeover_parent parent;
+    struct sr_archive_keyring keyring;
+    struct takeover_locations locations;
+    /* Those that need consent in a rehearsal, which only prints the losses of its takeover. */
+    struct losses rehearsal_losses;
     struct sr_config *config;
     struct sr_plan *plan;
+    struct sr_plan *substitute; /* of another target, if it replaces a corrupt archive; or NULL */
+    char substitute_dir[PATH_MAX]; /* for its archives, whose names can be those of the source's */
     struct sr_subject_keys_name keys_head; /* that the plan has found; zero: none */
     struct sr_destination destination;     /* of data_dir */
     char *data_dir; /* the configured value, restored before the configuration is freed */
     int lock_fd;
     struct sr_plan_exclusion excluded[RESTORE_EXCLUDED_MAX]; /* corrupt archives to skip */
-    bool needs_replan;                                       /* another archive was excluded */
+    struct sr_err damage; /* the first reason for plan_options.salvage */
     struct sr_err err;
 };
 
@@ -84,15 +98,25 @@ static struct sr_targets targets_of(struct restore *restore)
     return (struct sr_targets){restore->source.targets, restore->source.count};
 }
 
-static void suggest_salvage(const struct restore *restore)
+/* Returns the plan that the records come from. */
+static const struct sr_plan *records_plan(const struct restore *restore)
 {
-    if (!restore->plan_options.salvage) {
-        restore_print_error("as a last resort, --salvage restores what is not corrupt");
-    }
+    return restore->substitute != NULL ? restore->substitute : restore->plan;
 }
 
-/* Fails early if the subject keys are unavailable. The restore fetches them again, because a
- * subject may be erased in the meantime. */
+static struct losses *losses_of(struct restore *restore)
+{
+    return restore->rehearsal_ms != 0 ? &restore->rehearsal_losses : &restore->takeover.losses;
+}
+
+/* Any other error of a target may be transient. */
+static bool is_lost(int status)
+{
+    return status == SR_NOT_FOUND || status == SR_CORRUPT;
+}
+
+/* Fails early if the subject keys cannot be read or decrypted. The restore fetches them again,
+ * because a subject may be erased in the meantime, and only then settles for damaged ones. */
 static int check_subject_keys(struct restore *restore)
 {
     struct sr_buf keys = {0};
@@ -105,12 +129,43 @@ static int check_subject_keys(struct restore *restore)
     if (status == SR_KEY) {
         restore_print_error(
             "use --keys-recovery-key FILE to specify a newer recovery key for the subject keys");
-    } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        restore_print_error("use --keys-from URL to specify another location of the subject keys, "
-                            "such as another target. If they are lost, --stale-keys uses older "
-                            "ones, and --drop-keyless restores the other records");
+    } else if (is_lost(status) && restore->dry_run) {
+        restore_print_error("if the subject keys are elsewhere, add that location as --keys-from");
+    }
+    return is_lost(status) && !restore->dry_run ? SR_OK : status;
+}
+
+static int read_manifests(struct restore *restore, struct sr_err *err)
+{
+    sr_plan_free(restore->plan);
+    int status =
+        sr_plan_create_parallel(targets_of(restore), &restore->plan_options, &restore->plan, err);
+    const struct sr_plan *plan = restore->plan;
+    /* With salvage, a plan also skips the manifests that it may not read, as in cold storage. */
+    if (status == SR_OK && restore->plan_options.salvage &&
+        (restore_ends_early(plan, plan->unreadable_full_revision) ||
+         restore_ends_early(plan, plan->unreadable_incremental_revision))) {
+        return sr_err_set(err, SR_IO,
+                          "a manifest after revision %" PRId64
+                          " cannot be read, and no other backup can replace it",
+                          plan->revision);
     }
     return status;
+}
+
+/* Plans again without the manifests that have made the plan fail with @status. If that does not
+ * help, the first error says best what is wrong. */
+static int skip_corrupt_manifests(struct restore *restore, int status)
+{
+    struct sr_err err = {0};
+    restore->damage = restore->err;
+    restore->plan_options.salvage = true;
+    int salvaged = read_manifests(restore, &err);
+    if (salvaged == SR_OK) {
+        /* SR_REJECTED can also mean a denied permission, or backups older than --known. */
+        return status == SR_CORRUPT || restore->plan->rejected > 0 ? SR_OK : status;
+    }
+    return is_lost(salvaged) ? status : sr_err_set(&restore->err, salvaged, "%s", err.text);
 }
 
 static int make_plan(struct restore *restore)
@@ -119,21 +174,21 @@ static int make_plan(struct restore *restore)
     source_set_plan_options(&restore->source, &restore->plan_options);
     fprintf(stderr, "strongroom restore: reading the manifests at %s\n",
             sr_target_title(restore->source.targets[0]));
-    struct sr_plan *plan = NULL;
-    int status = sr_plan_create_parallel(targets_of(restore), &restore->plan_options, &plan, err);
-    restore->plan = plan;
+    int status = read_manifests(restore, err);
+    if (!restore->dry_run && !restore->plan_options.salvage &&
+        (status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT)) {
+        status = skip_corrupt_manifests(restore, status);
+    }
+    const struct sr_plan *plan = restore->plan;
     restore_print_plan(plan);
     if (status == SR_INVALID && plan->cluster_count > 1) {
         sr_err_prefix(err, "--cluster ID is required");
-    }
-    if (status == SR_CORRUPT) {
-        suggest_salvage(restore);
     }
     SR_TRY(status);
     if (restore->source.key != NULL) {
         SR_TRY(sr_plan_check_key(plan, &restore->source.key->public_half, err));
     }
-    return check_subject_keys(restore);
+    return SR_OK;
 }
 
 /* ---- Restoring ---- */
@@ -178,11 +233,11 @@ static void unlock_work_dir(const struct restore *restore)
 }
 
 /* Removes only the downloaded archives, because --work may name a directory with other files. */
-static void clear_fetched(const struct restore *restore, const struct sr_fetch *fetch)
+static void clear_fetched(const struct sr_plan *plan, const struct sr_fetch *fetch)
 {
-    for (size_t i = 0; i < restore->plan->step_count; i++) {
+    for (size_t i = 0; i < plan->step_count; i++) {
         char path[PATH_MAX];
-        if (sr_fetch_path(fetch, restore->plan->steps[i], path, NULL) == SR_OK) {
+        if (sr_fetch_path(fetch, plan->steps[i], path, NULL) == SR_OK) {
             (void)unlink(path);
         }
     }
@@ -199,12 +254,12 @@ static void print_created(const struct restore *restore, const struct sr_restore
         "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
         restore->config->data_dir, created->member_id, created->cluster_id);
     char when[SR_RFC3339_CHARS];
-    output_result(NULL,
-                  "  source       cluster %016" PRIx64 ", revision %" PRId64 ", written at %s\n",
-                  restore->plan->cluster_id, staged->revision,
-                  sr_rfc3339_text(staged->time_ms != 0 ? staged->time_ms
-                                                       : sr_plan_time(sr_plan_base(restore->plan)),
-                                  when));
+    output_result(
+        NULL, "  source       cluster %016" PRIx64 ", revision %" PRId64 ", written at %s\n",
+        restore->plan->cluster_id, staged->revision,
+        sr_rfc3339_text(staged->time_ms != 0 ? staged->time_ms
+                                             : sr_plan_time(sr_plan_base(records_plan(restore))),
+                        when));
     output_result(NULL, "  state hash   ");
     if (created->result.state_hash_is_verified) {
         char hash[2 * sizeof(created->result.keyed_state) + 1];
@@ -224,10 +279,6 @@ static void print_created(const struct restore *restore, const struct sr_restore
                       " whose keys are lost\n",
                       staged->erased, staged->keyless);
     }
-    if (restore->source.subjects.drops_keyless) {
-        output_warning("if keys were lost, hidden subjects may be readable again, and so may "
-                       "erased values that are older than their pattern: repeat those erasures");
-    }
     takeover_print_merged(&staged->merged);
     output_result(NULL,
                   "  continues    at revision %" PRId64 ", with the history that the backup has\n",
@@ -241,66 +292,6 @@ static void print_created(const struct restore *restore, const struct sr_restore
         output_result(NULL, "this is a rehearsal: `strongroom cluster rehearsal-report` then "
                             "prints its RTO and RPO\n");
     }
-}
-
-/* With --salvage, excludes the archive of @failed if it is corrupt or missing, and requests a new
- * plan. */
-static void handle_fetch_failure(struct restore *restore, const struct sr_manifest *failed,
-                                 int status)
-{
-    if (failed == NULL || (status != SR_CORRUPT && status != SR_NOT_FOUND)) {
-        return;
-    }
-    suggest_salvage(restore);
-    if (!restore->plan_options.salvage ||
-        restore->plan_options.excluded_count == RESTORE_EXCLUDED_MAX) {
-        return;
-    }
-    restore_print_error(restore->err.text);
-    restore->excluded[restore->plan_options.excluded_count++] = (struct sr_plan_exclusion){
-        .kind = (enum sr_archive_kind)failed->body->kind, .sequence = failed->body->sequence};
-    restore->plan_options.excluded = restore->excluded;
-    restore->needs_replan = true;
-}
-
-/* Downloads the archives of the plan, and creates the data directory. */
-static int execute_plan(struct restore *restore)
-{
-    struct sr_err *err = &restore->err;
-    struct restore_progress progress;
-    struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
-    struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
-                                                               : restore->destination.work};
-    struct sr_restore request = {.config = restore->config,
-                                 .plan = restore->plan,
-                                 .rehearsal_ms = restore->rehearsal_ms,
-                                 .drops_policy = restore->drops_policy,
-                                 .targets = targets_of(restore),
-                                 .fetch = &fetch,
-                                 .keys = &keys,
-                                 .subjects = restore->source.subjects,
-                                 .control_rows = sr_buf_bytes(&restore->takeover.control_rows),
-                                 .takeover = takeover_for_create(&restore->takeover),
-                                 .dest = &restore->destination,
-                                 .fetched = restore_progress_fetch,
-                                 .staged = restore_progress_stage,
-                                 .arg = &progress};
-    struct sr_restored created;
-    restore_progress_begin(&progress, "restore", restore->plan);
-    int status = sr_restore_fetch(&request, err);
-    if (status == SR_OK) {
-        fprintf(stderr, "strongroom backup restore: downloaded %.1f MiB, reused %.1f MiB\n",
-                (double)fetch.fetched_bytes / 1048576, (double)fetch.kept_bytes / 1048576);
-        status = sr_restore_create(&request, &created, err);
-    } else {
-        handle_fetch_failure(restore, request.failed, status);
-    }
-    progress_clear();
-    SR_TRY(status);
-    clear_fetched(restore, &fetch);
-    (void)sr_tree_remove(restore->destination.work, NULL);
-    print_created(restore, &created);
-    return SR_OK;
 }
 
 /* ---- The takeover ---- */
@@ -320,28 +311,44 @@ static size_t list_keyrings(const struct restore *restore,
     return count;
 }
 
-/* Sets restore->old_policy. False: the newest backup is unreadable, or it has no policy. */
-static bool read_old_policy(struct restore *restore)
+/* Sets restore->old_policy, and returns the backup that it is from. That is the newest one unless
+ * it is corrupt, because the other targets matter most then. NULL: it is unreadable, or has no
+ * policy. */
+static const struct sr_manifest *read_old_policy(struct restore *restore)
 {
+    const struct sr_plan *plan = restore->plan;
+    const struct sr_manifest *manifest = plan->newest;
     struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    size_t count = list_keyrings(restore, keyrings);
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     struct sr_err ignored = {0};
-    if (sr_archive_read_policy(restore->plan->newest, restore->source.targets[0], keyrings,
-                               list_keyrings(restore, keyrings), &packed, &ignored) != SR_OK) {
-        return false;
+    int status = sr_archive_read_policy(manifest, restore->source.targets[0], keyrings, count,
+                                        &packed, &ignored);
+    /* SR_INVALID: it is truncated, and so lacks the range that was requested. */
+    for (size_t i = 1; (is_lost(status) || status == SR_INVALID) && i <= plan->step_count &&
+                       i <= RESTORE_EXCLUDED_MAX;
+         i++) {
+        manifest = plan->steps[plan->step_count - i];
+        sr_buf_clear(&packed);
+        status = sr_archive_read_policy(manifest, restore->source.targets[0], keyrings, count,
+                                        &packed, &ignored);
+    }
+    if (status != SR_OK) {
+        return NULL;
     }
     SR_SHARED const Strongroom__V1__PolicyState *state =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor, sr_buf_bytes(&packed));
-    return state != NULL && state->version > 0 &&
-           sr_policy_unpack(state->settings, state->n_settings, &restore->old_policy, &ignored) ==
-               SR_OK;
+    bool has_policy = state != NULL && state->version > 0 &&
+                      sr_policy_unpack(state->settings, state->n_settings, &restore->old_policy,
+                                       &ignored) == SR_OK;
+    return has_policy ? manifest : NULL;
 }
 
 /* Returns the log index up to which the restored archives have the control rows. With a bound,
- * staging may not need the last ones. With --salvage, any of them can turn out to be corrupt. */
+ * staging may not need the last ones. With salvage, some in between may be skipped. */
 static uint64_t restored_index(const struct restore *restore)
 {
-    const struct sr_plan *plan = restore->plan;
+    const struct sr_plan *plan = records_plan(restore);
     if (restore->plan_options.salvage) {
         return 0;
     }
@@ -373,8 +380,9 @@ static void read_later_backups(struct restore *restore)
 /* Any writer of the target can announce a generation and store subject keys for it, which show
  * everyone as erased. Those of a promoted cluster need no check: its signer succeeds the old one.
  */
-static void check_successor_keys(struct restore *restore, const struct takeover_parent *parent)
+static void check_successor_keys(struct restore *restore, struct losses *losses)
 {
+    const struct takeover_parent *parent = &restore->parent;
     const Strongroom__Lineage *lineage = restore->source.subjects.lineage;
     char text[SR_GENERATION_TEXT_BYTES];
     if (restore->keys_head.cluster_id != restore->source.subjects.current_id || lineage == NULL ||
@@ -385,7 +393,7 @@ static void check_successor_keys(struct restore *restore, const struct takeover_
     const struct sr_policy *policy =
         parent->policy != NULL ? parent->policy : &restore->config->policy;
     if (!takeover_is_signed(&restore->takeover, policy, lineage->restored)) {
-        losses_add(&restore->takeover.losses, "pass the key that signed it as --takeover-key",
+        losses_add(losses, "pass the key that signed it as --takeover-key",
                    "the subject keys are those of %s, which no known takeover key has signed: any "
                    "erasures that they show may be forged",
                    sr_generation_text(lineage->restored->generation, text));
@@ -396,27 +404,41 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
 {
     const struct sr_plan *plan = restore->plan;
     const Strongroom__Generation *generation = plan->full[plan->full_count - 1]->body->generation;
-    struct sr_archive_keyring keyring = {.recovery_private = restore->source.subjects_key};
+    bool is_salvaged = restore->plan_options.salvage;
+    restore->keyring =
+        (struct sr_archive_keyring){.recovery_private = restore->source.subjects_key};
     struct takeover_parent parent = {
         .generation = generation != NULL ? *generation : sr_generation_first(plan->cluster_id),
-        .revision = plan->newest_revision,
+        /* So another target that has the skipped revisions is listed as a loss, with its name. */
+        .revision = is_salvaged && restore_ends_early(plan, plan->newest_revision)
+                        ? plan->revision
+                        : plan->newest_revision,
         .index = plan->newest->body->index,
         /* Another target may have the rows that are corrupt at this one. */
-        .has_rows = restore->takeover.losses.count == 0,
-        .keyring = keyring.recovery_private != NULL ? &keyring : NULL,
+        .has_rows = restore->takeover.losses.count == 0 && !is_salvaged,
+        .keyring = restore->keyring.recovery_private != NULL ? &restore->keyring : NULL,
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
-        .policy_ms = plan->newest->body->started_ms,
-        .policy = read_old_policy(restore) ? &restore->old_policy : NULL};
-    if (parent.policy != NULL) {
+        .policy_ms = plan->newest->body->started_ms};
+    const struct sr_manifest *with_policy = read_old_policy(restore);
+    if (with_policy != NULL) {
+        parent.policy = &restore->old_policy;
+        parent.policy_ms = with_policy->body->started_ms;
         parent.policy_stamp =
             (struct sr_control_stamp){parent.generation.number, parent.generation.start_ms,
-                                      parent.generation.cluster_id, parent.index};
+                                      parent.generation.cluster_id, with_policy->body->index};
     }
-    check_successor_keys(restore, &parent);
+    if (restore->substitute != NULL && restore->substitute->newest_revision > parent.revision) {
+        parent.revision = restore->substitute->newest_revision;
+    }
+    restore->parent = parent;
+    check_successor_keys(restore, &restore->takeover.losses);
+    if (is_salvaged) {
+        restore_list_skipped_backups(losses_of(restore), plan, restore->source.settings.url,
+                                     restore->damage.text);
+    }
     sr_inherited_add_all(&restore->takeover.inherited, plan->newest->body->inherited,
                          plan->newest->body->n_inherited);
-    restore->takeover.may_lack_keys =
-        restore->source.subjects.drops_keyless || restore->source.subjects.may_be_stale;
+    restore->takeover.defers_consent = true;
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     if (restore->rehearsal_ms != 0) {
         takeover_rehearse(&restore->takeover, restore->config, &parent);
@@ -426,25 +448,186 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
                          &parent, &restore->err);
 }
 
-static int replan(struct restore *restore)
+/* Replaces any earlier plan of the takeover, which has relied on an archive that is now skipped. */
+static int prepare_takeover(const struct command_context *ctx, struct restore *restore)
 {
-    restore->needs_replan = false;
-    sr_plan_free(restore->plan);
-    restore->plan = NULL;
-    SR_TRY(make_plan(restore));
-    return execute_plan(restore);
+    takeover_close(&restore->takeover);
+    memset(&restore->takeover, 0, sizeof(restore->takeover));
+    losses_close(&restore->rehearsal_losses);
+    restore->rehearsal_losses = (struct losses){0};
+    sr_policy_close(&restore->old_policy);
+    restore->old_policy = (struct sr_policy){0};
+    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
+    read_later_backups(restore);
+    SR_TRY(plan_takeover(ctx, restore));
+    takeover_list_locations(&restore->takeover, &restore->locations);
+    return SR_OK;
+}
+
+/* ---- Downloading ---- */
+
+static int fetch_plan(struct sr_restore *request, const struct sr_plan *plan, struct sr_err *err)
+{
+    request->plan = plan;
+    restore_progress_begin(request->arg, "restore", plan);
+    int status = sr_restore_fetch(request, err);
+    progress_clear();
+    return status;
+}
+
+/* Sets restore->substitute if @target has intact backups that reach as far as the source's. They
+ * must have the same signer, so the target needs no trust. Fails only if another attempt may work.
+ */
+static int try_substitute(struct restore *restore, struct sr_restore request,
+                          struct sr_target *target, struct sr_err *err)
+{
+    struct sr_restore_options options = {.cluster_id = restore->plan->cluster_id,
+                                         .signed_by = restore->plan->fingerprint,
+                                         .revision = restore->plan_options.revision,
+                                         .time_ms = restore->plan_options.time_ms};
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    int status = sr_plan_create(target, &options, &plan, err);
+    if (status != SR_OK) {
+        return is_lost(status) || status == SR_REJECTED || status == SR_FORMAT ? SR_OK : status;
+    }
+    if (restore_ends_early(plan, restore->plan->revision) ||
+        sr_plan_check_key(plan, &restore->source.key->public_half, err) != SR_OK) {
+        return SR_OK;
+    }
+    sr_path_join(restore->substitute_dir, request.fetch->dir, "other-target");
+    SR_TRY(make_directory(restore->substitute_dir, err));
+    request.targets = (struct sr_targets){&target, 1};
+    request.fetch = &(struct sr_fetch){.dir = restore->substitute_dir};
+    status = fetch_plan(&request, plan, err);
+    if (status == SR_OK) {
+        output_warning("%s. The records are restored from %s instead", restore->err.text,
+                       sr_target_title(target));
+        restore->substitute = SR_TAKE(plan);
+    }
+    return is_lost(status) ? SR_OK : status;
+}
+
+/* Each target has its own archives, so one cannot be replaced alone. */
+static int find_substitute(struct restore *restore, const struct sr_restore *request)
+{
+    for (size_t i = 0; restore->substitute == NULL && i < restore->locations.backups_count; i++) {
+        struct sr_err err = {0};
+        int status = try_substitute(restore, *request, restore->locations.backups[i], &err);
+        if (status != SR_OK) {
+            restore_print_error(restore->err.text);
+            return sr_err_set(&restore->err, status, "%s", err.text);
+        }
+    }
+    return SR_OK;
+}
+
+/* Plans again without the archive of @manifest. If that leaves nothing to restore, the archive's
+ * own error says best what is wrong. */
+static int skip_archive(struct restore *restore, const struct sr_manifest *manifest)
+{
+    struct sr_restore_options *options = &restore->plan_options;
+    const struct sr_err cause = restore->err;
+    if (options->excluded_count == RESTORE_EXCLUDED_MAX) {
+        return cause.status;
+    }
+    restore_print_error(cause.text);
+    restore->damage = options->salvage ? restore->damage : cause;
+    restore->excluded[options->excluded_count++] = (struct sr_plan_exclusion){
+        .kind = (enum sr_archive_kind)manifest->body->kind, .sequence = manifest->body->sequence};
+    options->excluded = restore->excluded;
+    options->salvage = true;
+    int status = make_plan(restore);
+    if (is_lost(status)) {
+        restore_print_error(restore->err.text);
+        restore->err = cause;
+    }
+    return status;
+}
+
+/* Downloads the archives of the plan. If one is lost, it uses another target, or else excludes one
+ * more archive in each round. */
+static int download(struct restore *restore, struct sr_restore *request)
+{
+    for (;;) {
+        int status = fetch_plan(request, restore->plan, &restore->err);
+        if (request->failed == NULL || !is_lost(status)) {
+            return status;
+        }
+        SR_TRY(restore->plan_options.salvage ? SR_OK : find_substitute(restore, request));
+        if (restore->substitute != NULL) {
+            return SR_OK;
+        }
+        SR_TRY(skip_archive(restore, request->failed));
+    }
+}
+
+/* ---- The whole restore ---- */
+
+/* Runs once the state is built, when all losses are known. */
+static int confirm_losses(void *arg, const struct sr_stage_result *result, struct sr_err *err)
+{
+    static const struct consent_wording rehearsal = {
+        .action = "rehearsal", .noun = "losses", .advice = "Remove their causes, or add"};
+    struct restore *restore = arg;
+    struct losses *losses = losses_of(restore);
+    progress_clear();
+    if (result->keys_head.cluster_id != restore->keys_head.cluster_id) { /* not yet checked */
+        restore->keys_head = result->keys_head;
+        check_successor_keys(restore, &restore->takeover.losses);
+    }
+    restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
+    return restore->rehearsal_ms != 0
+               ? losses_get_consent_as(losses, &rehearsal, restore->accepted, err)
+               : losses_get_consent(losses, restore->accepted, err);
 }
 
 static int take_over(const struct command_context *ctx, struct restore *restore)
 {
-    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
-    read_later_backups(restore);
-    SR_TRY(plan_takeover(ctx, restore));
-    int status = execute_plan(restore);
-    while (restore->needs_replan) {
-        status = replan(restore);
+    struct restore_progress progress;
+    struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
+    struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
+                                                               : restore->destination.work};
+    struct sr_restore request = {.config = restore->config,
+                                 .rehearsal_ms = restore->rehearsal_ms,
+                                 .drops_policy = restore->drops_policy,
+                                 .targets = targets_of(restore),
+                                 .fetch = &fetch,
+                                 .keys = &keys,
+                                 .subjects = restore->source.subjects,
+                                 .dest = &restore->destination,
+                                 .confirm = confirm_losses,
+                                 .confirm_arg = restore,
+                                 .fetched = restore_progress_fetch,
+                                 .staged = restore_progress_stage,
+                                 .arg = &progress};
+    SR_TRY(prepare_takeover(ctx, restore));
+    SR_TRY(download(restore, &request));
+    fprintf(stderr, "strongroom backup restore: downloaded %.1f MiB, reused %.1f MiB\n",
+            (double)fetch.fetched_bytes / 1048576, (double)fetch.kept_bytes / 1048576);
+    if (restore->plan_options.excluded_count > 0 || restore->substitute != NULL) {
+        output_result(NULL, "planning the takeover again, without the corrupt archives\n");
+        SR_TRY(prepare_takeover(ctx, restore));
     }
-    return status;
+    struct sr_fetch substitute_fetch = {.dir = restore->substitute_dir};
+    request.fetch = restore->substitute != NULL ? &substitute_fetch : &fetch;
+    request.plan = records_plan(restore);
+    restore_progress_begin(&progress, "restore", request.plan);
+    request.subjects.may_be_stale = request.subjects.drops_keyless = true; /* see confirm_losses */
+    request.subjects.fallbacks =
+        (struct sr_targets){restore->locations.keys, restore->locations.keys_count};
+    request.control_rows = sr_buf_bytes(&restore->takeover.control_rows);
+    request.takeover = takeover_for_create(&restore->takeover);
+    struct sr_restored created;
+    int status = sr_restore_create(&request, &created, &restore->err);
+    progress_clear();
+    SR_TRY(status);
+    if (restore->substitute != NULL) {
+        clear_fetched(restore->substitute, &substitute_fetch);
+    }
+    clear_fetched(restore->plan, &fetch);
+    (void)sr_tree_remove(restore->destination.work, NULL);
+    print_created(restore, &created);
+    return SR_OK;
 }
 
 static int restore_cluster(struct command_context *ctx, struct restore *restore)
@@ -457,6 +640,7 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
         SR_TRY(find_destination(restore));
     }
     SR_TRY(make_plan(restore));
+    SR_TRY(check_subject_keys(restore));
     if (restore->dry_run) {
         return SR_OK;
     }
@@ -480,19 +664,17 @@ static bool parse_restore_point(const char *text, struct sr_restore_options *opt
 static int run_restore(struct command_context *ctx)
 {
     static struct restore restore; /* too large for the stack */
-    restore = (struct restore){
-        .source = {.ignore_rate_limit = true,
-                   .subjects = {.drops_keyless = option_is_set(ctx, "--drop-keyless"),
-                                .may_be_stale = option_is_set(ctx, "--stale-keys")}},
-        .plan_options = {.revision_min = option_number(ctx, "--known", 0),
-                         .salvage = option_is_set(ctx, "--salvage")},
-        .config_path = option_text(ctx, "--config", NULL),
-        .rehearsal_ms = option_is_set(ctx, "--rehearsal") ? sr_clock_wall_ms() : 0,
-        .drops_policy = option_is_set(ctx, "--new-policy"),
-        .to = option_text(ctx, "--to", NULL),
-        .fetch_dir = option_text(ctx, "--work", NULL),
-        .dry_run = option_is_set(ctx, "--dry-run"),
-        .lock_fd = -1};
+    restore =
+        (struct restore){.source = {.ignore_rate_limit = true},
+                         .plan_options = {.revision_min = option_number(ctx, "--known", 0)},
+                         .accepted = option_text(ctx, "--accept", NULL),
+                         .config_path = option_text(ctx, "--config", NULL),
+                         .rehearsal_ms = option_is_set(ctx, "--rehearsal") ? sr_clock_wall_ms() : 0,
+                         .drops_policy = option_is_set(ctx, "--new-policy"),
+                         .to = option_text(ctx, "--to", NULL),
+                         .fetch_dir = option_text(ctx, "--work", NULL),
+                         .dry_run = option_is_set(ctx, "--dry-run"),
+                         .lock_fd = -1};
     if (!parse_restore_point(option_text(ctx, "--at", NULL), &restore.plan_options)) {
         return command_usage(ctx,
                              "--at: must be a revision, or a time such as 2026-11-23T04:05:06Z");
@@ -517,8 +699,10 @@ static int run_restore(struct command_context *ctx)
         close(restore.lock_fd);
     }
     takeover_close(&restore.takeover);
+    losses_close(&restore.rehearsal_losses);
     sr_policy_close(&restore.old_policy);
     sr_plan_free(restore.plan);
+    sr_plan_free(restore.substitute);
     source_close(&restore.source);
     if (restore.data_dir != NULL) {
         restore.config->data_dir = restore.data_dir;
@@ -532,7 +716,10 @@ const struct command restore_commands[] = {
         "Creates the first member of a new cluster from the backups of an old one. The other nodes "
         "of its cluster.members join it when they start with empty data directories. The new "
         "cluster takes over: the old nodes stop for good when they learn of it. If the "
-        "restore is interrupted, run the same command again: it reuses what it has downloaded.\n"
+        "restore is interrupted, run the same command again: it reuses what it has downloaded. "
+        "If backups or subject keys are damaged, it restores what it can, but first lists each "
+        "loss "
+        "and asks for your consent.\n"
         "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
         OPTIONS(
             OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
@@ -545,12 +732,10 @@ const struct command restore_commands[] = {
                    "2026-11-23T04:05:06Z; users, holds, and erasures stay the latest"),
             OPTION("--known REVISION", "fail if the backups do not reach this revision",
                    .max = INT64_MAX),
-            OPTION("--dry-run",
-                   "only print which backups it would restore; needs no key or configuration"),
-            OPTION("--salvage", "skip corrupt archives, and restore the rest"),
-            OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
-                                   "were erased since may reappear, and must be erased again"),
-            OPTION("--drop-keyless", "skip the records of subjects whose keys are lost"),
+            OPTION(
+                "--dry-run",
+                "only print which backups it would restore, and fail if a manifest or the subject "
+                "keys are damaged; needs no key or configuration"),
             OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
             OPTION("--parallel N",
                    "download N objects at a time (default: 8); each connection loads credentials, "

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/util/output.h"
@@ -106,6 +107,20 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
             takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
         }
         takeover->targets[at].is_in_policy |= is_of_cluster;
+    }
+}
+
+void takeover_list_locations(const struct takeover *takeover, struct takeover_locations *ret)
+{
+    *ret = (struct takeover_locations){0};
+    for (size_t i = 0; i < takeover->target_count; i++) {
+        const struct takeover_target *target = &takeover->targets[i];
+        if (target->is_readable) {
+            ret->keys[ret->keys_count++] = target->keys;
+        }
+        if (target->is_readable && !target->is_source) {
+            ret->backups[ret->backups_count++] = target->backups;
+        }
     }
 }
 
@@ -380,7 +395,9 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
     read_sources(takeover, config, parent,
                  &(struct takeover_target){.settings.file_owner = node_user}, &generation.number);
     SR_TRY(list_losses(takeover, parent, policy, err));
-    SR_TRY(losses_get_consent(&takeover->losses, option_text(ctx, "--accept", NULL), err));
+    const char *accepted = option_text(ctx, "--accept", NULL);
+    SR_TRY(takeover->defers_consent ? losses_get_early_consent(&takeover->losses, accepted, err)
+                                    : losses_get_consent(&takeover->losses, accepted, err));
 
     list_abandoned_clusters(takeover, parent);
     generation.number++;
@@ -441,6 +458,7 @@ static int announce_and_read(void *arg, const struct sr_create_history *history,
                              struct sr_create_inheritance *ret, struct sr_err *err)
 {
     struct takeover *takeover = arg;
+    sr_check(takeover->losses.accepted_count == takeover->losses.count);
     SR_TRY(announce(takeover, err));
     SR_TRY_PREFIX(takeover_read_again(takeover, err), err, "after the announcement");
     takeover_list_inherited(takeover, history);

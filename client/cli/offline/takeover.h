@@ -61,6 +61,9 @@ struct takeover {
     size_t key_count;
     struct sr_inherited inherited; /* the caller adds what its source had inherited */
     bool may_lack_keys;            /* the caller sets it: then no backup counts as inherited */
+    /* The caller may find further losses while it builds the state. It must then call
+     * losses_get_consent before step 6, even if it has found none. */
+    bool defers_consent;
     /* The rest is private. */
     struct takeover_read *reads;          /* a list, newest first */
     struct sr_buf later_rows;             /* of step 7 */
@@ -96,6 +99,15 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
 /* Instead of that, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
 void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
                        const struct takeover_parent *parent);
+/* The locations of the targets that were readable in step 1, other than the source's backups. They
+ * borrow from the takeover. */
+struct takeover_locations {
+    struct sr_target *backups[TAKEOVER_TARGETS_MAX];
+    size_t backups_count;
+    struct sr_target *keys[TAKEOVER_TARGETS_MAX];
+    size_t keys_count;
+};
+void takeover_list_locations(const struct takeover *takeover, struct takeover_locations *ret);
 /* Returns the arguments with which sr_create runs steps 6 to 8. They borrow from @takeover, and are
  * zero if it was not planned, as for a rehearsal. */
 struct sr_create_takeover takeover_for_create(struct takeover *takeover);

@@ -83,13 +83,22 @@ int losses_get_consent_as(const struct losses *losses, const struct consent_word
                       wording->action, wording->noun, wording->advice, text);
 }
 
-int losses_get_consent(const struct losses *losses, const char *accepted, struct sr_err *err)
+int losses_get_consent(struct losses *losses, const char *accepted, struct sr_err *err)
 {
     static const struct consent_wording wording = {
         .action = "takeover",
         .noun = "losses",
         .advice = "For an exercise, use --rehearsal. Otherwise remove their causes, or add"};
-    return losses_get_consent_as(losses, &wording, accepted, err);
+    if (losses->count > losses->accepted_count) {
+        SR_TRY(losses_get_consent_as(losses, &wording, accepted, err));
+    }
+    losses->accepted_count = losses->count;
+    return SR_OK;
+}
+
+int losses_get_early_consent(struct losses *losses, const char *accepted, struct sr_err *err)
+{
+    return accepted != NULL ? SR_OK : losses_get_consent(losses, NULL, err);
 }
 
 void losses_close(struct losses *losses)

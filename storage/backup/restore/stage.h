@@ -44,7 +44,9 @@ struct sr_stage_result {
     /* The restored state has the hash that the last manifest names. False: the plan stops inside
      * its last archive, or the manifest has no hash. A different hash is a failure. */
     bool state_hash_is_verified;
-    uint8_t keyed_state[32]; /* if verified: as in that manifest; safe to display */
+    uint8_t keyed_state[32];               /* if verified: as in that manifest; safe to display */
+    struct sr_subject_keys_name keys_head; /* of the subject keys that were used; zero: none */
+    struct sr_subject_keys_damage keys_damage;
 };
 
 /* Runs the restore. The directory is invalid unless this returns SR_OK. SR_KEY: the keys do not

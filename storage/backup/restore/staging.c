@@ -434,6 +434,10 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
     SR_TRY(sr_control_install_open(writer->store, options->control_rows, &options->origin, &install,
                                    err));
+    if (options->stale_keys.cluster_id != 0) {
+        SR_TRY(
+            sr_control_install_select_after_keys(install, writer->store, options->stale_keys, err));
+    }
     SR_TRY(sr_control_install_rules(install, writer->store, err));
     if (options->drops_policy) {
         SR_TRY(sr_policy_state_drop_settings(writer->store, err));

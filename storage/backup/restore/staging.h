@@ -42,9 +42,10 @@ struct sr_staged_options {
     int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
     struct sr_bytes subject_keys;    /* decrypted (subject_keys.h); borrowed; may be empty */
     struct sr_keys_point keys_point; /* of those */
-    struct sr_bytes control_rows;  /* of later backups and other sources; a merged list; borrowed */
-    bool drops_keyless;            /* as in struct sr_subject_source */
-    struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
+    struct sr_bytes control_rows; /* of later backups and other sources; a merged list; borrowed */
+    struct sr_keys_point stale_keys; /* their point if they are older than the archives; or zero */
+    bool drops_keyless;              /* as in struct sr_subject_source */
+    struct sr_audit_origin origin;   /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */
     const atomic_bool *stopping;
 };

@@ -112,7 +112,6 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                                   .omits_lost = source->drops_keyless};
     int status = SR_NOT_FOUND;
     int attempts = LISTINGS_MAX;
-    target = source->target != NULL ? source->target : target;
     keyring.recovery_private = source->key != NULL ? source->key : keyring.recovery_private;
     bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
     for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
@@ -135,7 +134,7 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                                ret, &cause);
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
-            min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
+            min_epoch = got == SR_KEY ? name->point.epoch : min_epoch;
             if (got == SR_OK && source->fetched != NULL) {
                 *source->fetched = *name;
             }
@@ -151,9 +150,10 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
     return SR_OK;
 }
 
-int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
-                          const struct sr_subject_keys_name *needed, const char *fingerprint,
-                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
+static int fetch_own_or_inherited(const struct sr_subject_source *source, struct sr_target *target,
+                                  const struct sr_subject_keys_name *needed,
+                                  const char *fingerprint, struct sr_archive_keyring keyring,
+                                  struct sr_buf *ret, struct sr_err *err)
 {
     int status = fetch_newest(source, target, needed, fingerprint, keyring, ret, err);
     if (status != SR_NOT_FOUND || source->current_id == 0 ||
@@ -186,13 +186,11 @@ static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_
 {
     const Strongroom__Promotion *promotion =
         sr_lineage_successor(source->lineage, needed.cluster_id);
-    if (promotion == NULL || source->may_be_stale ||
-        plan->revision > promotion->committed_revision) {
+    if (promotion == NULL || plan->revision > promotion->committed_revision) {
         return SR_NOT_FOUND;
     }
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
-    SR_TRY(sr_subject_keys_list(source->target != NULL ? source->target : target, needed.lineage,
-                                &list, err));
+    SR_TRY(sr_subject_keys_list(target, needed.lineage, &list, err));
     for (size_t i = 0; i < list.count; i++) {
         if (list.names[i].cluster_id == needed.cluster_id &&
             list.names[i].index > promotion->committed_index) {
@@ -201,6 +199,98 @@ static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_
     }
     needed.cluster_id = source->current_id;
     return fetch_newest(source, target, &needed, plan->fingerprint, keyring, ret, err);
+}
+
+/* ---- Locations ---- */
+
+struct search {
+    struct sr_subject_source source;
+    struct sr_target *target;   /* of the backups */
+    const struct sr_plan *plan; /* NULL: the keys of a promoted successor are not preferred */
+    struct sr_subject_keys_name needed;
+    const char *fingerprint;
+    struct sr_archive_keyring keyring;
+};
+
+/* Any other error may be transient, or is the operator's to fix. */
+static bool is_lost(int status)
+{
+    return status == SR_NOT_FOUND || status == SR_CORRUPT;
+}
+
+static int search_location(const struct search *search, struct sr_target *location,
+                           struct sr_buf *ret, struct sr_err *err)
+{
+    int status = SR_NOT_FOUND;
+    if (search->plan != NULL) {
+        status = fetch_successors(search->plan, &search->source, location, search->needed,
+                                  search->keyring, ret, err);
+    }
+    return is_lost(status) ? fetch_own_or_inherited(&search->source, location, &search->needed,
+                                                    search->fingerprint, search->keyring, ret, err)
+                           : status;
+}
+
+/* The keys count as lost only if they are lost at every location. */
+static int search_locations(const struct search *search, struct sr_buf *ret, struct sr_err *err)
+{
+    const struct sr_subject_source *source = &search->source;
+    int status =
+        search_location(search, source->target != NULL ? source->target : search->target, ret, err);
+    for (size_t i = 0; status != SR_OK && i < source->fallbacks.count; i++) {
+        struct sr_err cause = {0};
+        int got = search_location(search, source->fallbacks.list[i], ret, &cause);
+        if (got == SR_OK) {
+            return SR_OK;
+        }
+        if (is_lost(status) && !is_lost(got)) {
+            status = sr_err_set(err, got, "%s", cause.text);
+        }
+    }
+    return status;
+}
+
+int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
+                          const struct sr_subject_keys_name *needed, const char *fingerprint,
+                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
+{
+    struct search search = {.source = *source,
+                            .target = target,
+                            .needed = *needed,
+                            .fingerprint = fingerprint,
+                            .keyring = keyring};
+    return search_locations(&search, ret, err);
+}
+
+/* ---- Lost keys ---- */
+
+/* Tries ever worse keys, as far as @allowed permits. The newest come first even if they lack pages,
+ * because older ones decrypt the subjects that were erased since. */
+static int search_damaged(struct search search, const struct sr_subject_source *allowed,
+                          struct sr_subject_keys_damage *damage, struct sr_buf *ret,
+                          struct sr_err *err)
+{
+    static const struct {
+        bool is_stale, lacks_pages;
+    } steps[] = {{false, true}, {true, false}, {true, true}};
+    search.plan = NULL;
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        if ((steps[i].is_stale && !allowed->may_be_stale) ||
+            (steps[i].lacks_pages && !allowed->drops_keyless)) {
+            continue;
+        }
+        search.source.may_be_stale = steps[i].is_stale;
+        search.source.drops_keyless = steps[i].lacks_pages;
+        int status = search_locations(&search, ret, err);
+        if (!is_lost(status)) {
+            damage->is_stale = steps[i].is_stale;
+            damage->lacks_pages = steps[i].lacks_pages;
+            return status;
+        }
+    }
+    damage->is_total = true;
+    return allowed->drops_keyless ? SR_OK
+                                  : sr_err_set(err, damage->cause.status, "%s", damage->cause.text);
 }
 
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
@@ -219,16 +309,21 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
         return SR_OK;
     }
     /* A page that seems lost may only have been replaced, so first try to get all. */
-    struct sr_subject_source strict = *source;
-    strict.drops_keyless = false;
-    int status = fetch_successors(plan, &strict, target, needed, keyring, ret, err);
-    if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        status =
-            sr_subject_keys_fetch(&strict, target, &needed, plan->fingerprint, keyring, ret, err);
+    struct search search = {.source = *source,
+                            .target = target,
+                            .plan = plan,
+                            .needed = needed,
+                            .fingerprint = plan->fingerprint,
+                            .keyring = keyring};
+    search.source.may_be_stale = search.source.drops_keyless = false;
+    struct sr_subject_keys_damage damage = {0};
+    int status = search_locations(&search, ret, &damage.cause);
+    if (!is_lost(status)) {
+        return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", damage.cause.text);
     }
-    if (!source->drops_keyless || (status != SR_NOT_FOUND && status != SR_CORRUPT)) {
-        return status;
+    SR_TRY(search_damaged(search, source, &damage, ret, err));
+    if (source->damage != NULL) {
+        *source->damage = damage;
     }
-    status = sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
-    return status == SR_NOT_FOUND || status == SR_CORRUPT ? SR_OK : status;
+    return SR_OK;
 }

@@ -8,9 +8,18 @@
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/subject_keys.h"
 
+/* What the keys of a restore lack. Zero if they are complete, or if none are needed. */
+struct sr_subject_keys_damage {
+    bool is_stale;       /* they may be older than a manifest requires */
+    bool lacks_pages;    /* some of their pages may be missing */
+    bool is_total;       /* there are none at all */
+    struct sr_err cause; /* why the complete keys could not be used */
+};
+
 /* Where the keys come from. NULL: as for the backups. All is borrowed. */
 struct sr_subject_source {
     struct sr_target *target;
+    struct sr_targets fallbacks; /* further locations, which are read only if the keys are lost */
     const struct sr_recovery_private *key;
     /* The current cluster, whose keys replace those of the clusters that it has inherited; 0: it is
      * unknown. */
@@ -22,6 +31,7 @@ struct sr_subject_source {
     bool may_be_stale;                    /* older keys are better than none */
     bool drops_keyless;                   /* skip records whose keys are lost */
     struct sr_subject_keys_name *fetched; /* receives the name of the head that is used; optional */
+    struct sr_subject_keys_damage *damage; /* set by sr_subject_keys_for; optional */
 };
 
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
@@ -33,7 +43,9 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
                           struct sr_archive_keyring keyring, struct sr_buf *ret,
                           struct sr_err *err);
-/* The same for all manifests that @plan has seen. @ret stays empty if it goes without keys. */
+/* The same for all manifests that @plan has seen. If the keys are missing or corrupt at every
+ * location, it settles for less, as far as @source allows: first the newest keys without their lost
+ * pages, then older keys, and then none, which leaves @ret empty. Any other error fails it. */
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
                         struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err);

@@ -45,6 +45,36 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
     return SR_OK;
 }
 
+/* A person who has returned after such an erasure loses nothing by its repetition, because the new
+ * records have a later key than @keys. That is not so for the rows of an earlier cluster. */
+int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
+                                         struct sr_keys_point keys, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    sr_control_index_close(&install->own);
+    sr_control_index_close(&install->newer);
+    sr_control_index_close(&install->merged);
+    install->own = install->newer = install->merged = (struct sr_control_index){0};
+    sr_buf_wipe(&install->own_list);
+    sr_buf_wipe(&install->merged_list);
+    SR_TRY(sr_view_open(store, &view, err));
+    SR_TRY(sr_control_read(view, 0, &install->own_list, err));
+
+    struct sr_control_index own = sr_control_index_of(sr_buf_bytes(&install->own_list));
+    struct sr_control_rows rows =
+        sr_control_rows_of(&own, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE));
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct sr_control_row *row = &rows.list[i];
+        if (row->stamp.cluster_id == keys.cluster_id && row->stamp.index > keys.index) {
+            sr_control_row_pack(row, &install->newer_list);
+        }
+    }
+    sr_control_index_close(&own);
+    sr_control_merge(&install->newer_list);
+    sr_control_install_index(install);
+    return SR_OK;
+}
+
 void sr_control_install_close(struct sr_control_install *install)
 {
     if (install != NULL) {

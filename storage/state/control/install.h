@@ -50,6 +50,11 @@ struct sr_control_install;
 int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
                             const struct sr_audit_origin *origin, struct sr_control_install **ret,
                             struct sr_err *err);
+/* For a restore whose subject keys, which are as of @keys, are older than its records. Also selects
+ * the store's own rows of the subjects that were hidden, shown, or erased in between. Call it
+ * before step 2. Fails as sr_control_read. */
+int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
+                                         struct sr_keys_point keys, struct sr_err *err);
 /* The next two take the store again, because a restore reopens it. They flush it. SR_LIMIT: the
  * merged users or indexes exceed their limit. SR_CORRUPT, SR_FORMAT: a row is invalid.
  * Other errors are the store's. */

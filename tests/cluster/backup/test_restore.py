@@ -18,7 +18,7 @@ from harness.admin import wait_blocked, wait_unready
 from harness.audit import cluster as audited
 from harness.audit.cluster import now
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes, write
-from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, wait_announced
+from harness.backup.takeover import SKIPPED_BACKUPS, UNREADABLE_BACKUPS, accept_losses, wait_announced
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
@@ -275,17 +275,17 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     assert_rejected("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
     shutil.rmtree(backed_up.target / "00000000000000aa")
 
-    # --salvage restores up to the first corrupt backup.
+    # With consent, it restores up to the first corrupt backup.
     shutil.rmtree(work)  # it has intact downloads, which would be reused
     newest = sorted(backed_up.target.glob("*/incremental/*.sra"))[-1]
     newest.write_bytes(newest.read_bytes()[:-1])
-    assert_rejected("--salvage restores what is not corrupt")
+    assert_rejected("add --accept")
     work.mkdir(exist_ok=True)
     with open(work / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        assert_rejected("another restore is running in", "--salvage")
+        assert_rejected("another restore is running in")
         assert (work / "lock").exists()
-    result = backed_up.restore("--salvage")
+    result = accept_losses(backed_up.restore(), SKIPPED_BACKUPS)
     assert result.returncode == 0, result.stderr
     assert "truncated: " in result.stderr and "skipped: the backup of" in result.stdout
     assert f"revision {revision - 1}, written at" in result.stdout

@@ -10,7 +10,7 @@ import signal
 from harness import messages, search
 from harness.audit import cluster as audited
 from harness.backup.restore import listing
-from harness.backup.takeover import SERVED_SINCE, accept_losses
+from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, accept_losses
 from harness.cluster import wait_for
 from harness.encryption.seal import unseal, wait_sealed
 from harness.erasure.cluster import send  # noqa: F401
@@ -175,16 +175,15 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     new_keys = second.read_bytes()
     for content, word in ((old_keys, "swapped"), (b"\0\0\0\0" + new_keys[4:], "edited"), (b"", "truncated")):
         second.write_bytes(content)
-        assert word in restore_new_cluster(deployment).stderr and not node.data_dir.exists()
+        assert word in restore_new_cluster(deployment).stdout and not node.data_dir.exists()
     second.unlink()
+    assert "4 whose keys are lost" in accept_losses(restore_new_cluster(deployment), LOST_KEYS, KEYLESS).stdout
     first.write_bytes(old_keys)  # these keys would restore the erased subject
     for path, content in old_pages.items():
         path.write_bytes(content)
-    assert "nor a newer one" in restore_new_cluster(deployment, "--at", str(early)).stderr
+    assert "nor a newer one" in restore_new_cluster(deployment, "--at", str(early), "--dry-run").stderr
     assert "subject keys" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
-    assert "4 whose keys are lost" in restore_new_cluster(deployment, "--drop-keyless").stdout
-    assert "3 whose keys are lost" in restore_new_cluster(deployment, "--stale-keys", "--drop-keyless").stdout
-    assert "do not decrypt 3 records" in restore_new_cluster(deployment, "--stale-keys").stderr
+    assert "3 whose keys are lost" in accept_losses(restore_new_cluster(deployment), STALE_KEYS, KEYLESS).stdout
     first.unlink()
     second.write_bytes(new_keys)
 

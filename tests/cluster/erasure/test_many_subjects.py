@@ -5,6 +5,7 @@ import contextlib
 import json
 
 from harness import messages
+from harness.backup.takeover import KEYLESS, LOST_KEYS, accept_losses
 from harness.cluster import Cluster, wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import (PATTERN, call, erase, put, records, restore_new_cluster, send, start_with_subjects,
@@ -72,10 +73,10 @@ def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):
 
     node.kill()
     third.unlink()
-    assert "is missing" in restore_new_cluster(deployment).stderr
+    assert "is missing" in restore_new_cluster(deployment).stdout and not node.data_dir.exists()
     third.write_bytes(contents[second])
     assert "edited" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
-    assert f"{PAGE_ROWS} whose keys are lost" in restore_new_cluster(deployment, "--drop-keyless").stdout
+    assert f"{PAGE_ROWS} whose keys are lost" in accept_losses(restore_new_cluster(deployment), LOST_KEYS, KEYLESS).stdout
     third.write_bytes(contents[third])
     assert restore_new_cluster(deployment).returncode == 0
     assert len(records(deployment.start())) == 3 * PAGE_ROWS - 1

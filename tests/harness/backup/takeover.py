@@ -14,6 +14,10 @@ LATER_BACKUPS = "has later backups"
 OTHER_HISTORY = "has backups that are not known to be of the disks' history"
 UNREACHABLE_TARGET = "cannot be read: any later changes"
 UNREADABLE_BACKUPS = "that cannot be read: their changes"
+SKIPPED_BACKUPS = "has corrupt or missing backups"
+STALE_KEYS = "the newest subject keys are lost"
+LOST_KEYS = "subject keys are lost. They"
+KEYLESS = "records or retained versions have no key"
 
 
 def wait_announced(target, cluster_id):

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Words the losses of a restore from damaged backups. Their texts enter the digest, so they have
+ * nothing that depends on the order of the downloads, or on later backups of a running cluster.
+ */
+#include "client/cli/offline/restore_losses.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+bool restore_ends_early(const struct sr_plan *plan, int64_t last_revision)
+{
+    bool reaches_bound =
+        plan->until_revision != 0 || /* otherwise the plan would have failed */
+        (plan->until_ms != 0 && sr_plan_time(sr_plan_last(plan)) >= plan->until_ms);
+    return !reaches_bound && plan->revision < last_revision;
+}
+
+int64_t restore_last_listed_revision(const struct sr_plan *plan)
+{
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == plan->cluster_id) {
+            return plan->clusters[i].newest_revision;
+        }
+    }
+    return plan->newest_revision;
+}
+
+void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *plan,
+                                  const char *url, const char *cause)
+{
+    int64_t last = restore_last_listed_revision(plan);
+    char detail[SR_ERR_TEXT_MAX + 64];
+    if (restore_ends_early(plan, last)) {
+        (void)snprintf(detail, sizeof(detail), "the backups end at revision %" PRId64 "; %s", last,
+                       cause);
+        losses_add(losses, detail,
+                   "%s has corrupt or missing backups, which are skipped: the writes after "
+                   "revision %" PRId64 " are lost",
+                   url, plan->revision);
+    } else {
+        losses_add(losses, cause,
+                   "%s has corrupt or missing backups, which are skipped: the others have every "
+                   "revision, but may lack entries of the audit log",
+                   url);
+    }
+}
+
+/* A restore repeats the erasures that are later than its keys. It cannot repeat an earlier one that
+ * a lost page has shown, because the person may have returned since. */
+static bool list_damage(struct losses *losses, const struct sr_stage_result *result)
+{
+    const struct sr_subject_keys_damage *damage = &result->keys_damage;
+    if (damage->is_stale) {
+        losses_add(losses, damage->cause.text,
+                   "the newest subject keys are lost, so the older %s is used. An erasure that "
+                   "only the lost keys had, "
+                   "and no readable backup, is not included",
+                   result->keys_head.text);
+    }
+    if (damage->lacks_pages || damage->is_total) {
+        losses_add(
+            losses, damage->cause.text,
+            "%s subject keys are lost. They also showed who was hidden or erased before the "
+            "restored backup, so such a subject's values that are older than its pattern, and "
+            "therefore not encrypted, can be readable until it is erased again",
+            damage->is_total ? "all" : "some");
+    }
+    return damage->is_stale || damage->lacks_pages || damage->is_total;
+}
+
+bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result)
+{
+    bool is_damaged = list_damage(losses, result);
+    if (result->staged.keyless > 0) {
+        losses_add(losses, "if their keys are elsewhere, add that location as --keys-from",
+                   "%" PRIu64 " records or retained versions have no key, and are not restored",
+                   result->staged.keyless);
+    }
+    return is_damaged || result->staged.keyless > 0;
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Describes what a restore loses because its backups or subject keys are damaged (decision 0206).
+ */
+#ifndef SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
+#define SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
+
+#include "client/cli/util/consent.h"
+#include "storage/backup/restore/stage.h"
+
+/* Whether the complete @plan ends before its bound or, without one, before @last_revision. */
+bool restore_ends_early(const struct sr_plan *plan, int64_t last_revision);
+/* Returns the last revision of the cluster of @plan, as the names at the target show it. */
+int64_t restore_last_listed_revision(const struct sr_plan *plan);
+/* Adds the loss of a @plan that skips backups at @url. @cause is the first error that they gave. */
+void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *plan,
+                                  const char *url, const char *cause);
+/* Adds the losses of the subject keys with which @result was built. Returns whether it has any. */
+bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result);
+
+#endif

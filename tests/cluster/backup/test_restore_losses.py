@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a restore from damaged backups or subject keys does its best, and changes nothing until the operator has
+accepted each loss (docs/operations/takeovers.md)."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from harness.backup.access import back_up_changes, erase, hidden, hide, readable, run
+from harness.backup.site import Site
+from harness.backup.takeover import (KEYLESS, LOST_KEYS, SKIPPED_BACKUPS, STALE_KEYS, UNREACHABLE_TARGET,
+                                     accept_losses, digest_of, losses)
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
+from harness.erasure.cluster import PATTERN
+
+
+@pytest.fixture
+def site(tmp_path):
+    """One node with subjects, the default grace period, and the administrators app and root."""
+    made = Site(tmp_path)
+    made.first.subjects, made.first.grace_period_ms, made.first.administrators = [PATTERN], None, ["root", "app"]
+    made.cluster.pki.client("root")
+    yield made
+    made.close()
+
+
+def write_and_fail(site):
+    """Writes a subject, and then bed/7 in a backup of its own. Returns the revision before that."""
+    site.run()
+    site.cluster.put("person/1/notes", "a")
+    site.back_up(site.cluster)
+    before = site.cluster.revision()
+    site.cluster.put("bed/7", "taken")
+    site.back_up(site.cluster)
+    site.first.kill()
+    return before
+
+
+def truncate_newest(target, suffix):
+    newest = sorted(target.glob(f"*/incremental/*.{suffix}"))[-1]
+    newest.write_bytes(newest.read_bytes()[:-1])
+
+
+def assert_unchanged(site, spare):
+    assert len(list(site.target.glob("generations/*"))) == 1 and not spare.nodes[0].data_dir.exists()
+
+
+def assert_restored(result):
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.parametrize("suffix", ["sra", "srm"], ids=["archive", "manifest"])
+def test_a_corrupt_backup_is_skipped_only_with_consent(site, suffix):
+    before = write_and_fail(site)
+    truncate_newest(site.target, suffix)
+    new = site.spare()
+    rejected = site.restore_on(new)
+    assert any(f"the writes after revision {before} are lost" in loss for loss in losses(rejected)), rejected.stdout
+    assert "not those that --accept names" in site.restore_on(new, "--accept", "0" * 12).stderr
+    assert_unchanged(site, new)
+    assert site.restore_on(new, "--dry-run").returncode == (suffix == "srm")  # it reads no archive
+    assert_restored(accept_losses(rejected, SKIPPED_BACKUPS, "that cannot be read"))
+    new.start()
+    assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", "a")
+
+
+def test_one_digest_covers_early_and_late_losses(site):
+    second = site.add_target("second")
+    write_and_fail(site)
+    shutil.rmtree(second)
+    shutil.rmtree(site.target / "subjects")
+    truncate_newest(site.target, "sra")
+    new = site.spare()
+    early = site.restore_on(new)
+    assert "restore: downloaded" not in early.stderr
+    late = accept_losses(early, UNREACHABLE_TARGET)
+    expected = UNREACHABLE_TARGET, SKIPPED_BACKUPS, LOST_KEYS, KEYLESS
+    digest = digest_of(late, *expected)
+    assert all(any(text in loss for loss in losses(late)) for text in expected)
+    assert_unchanged(site, new)
+    assert_restored(site.restore_on(new, "--accept", digest))
+    new.start()
+    assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", None)
+
+
+def test_a_rehearsal_needs_consent_too(site):
+    write_and_fail(site)
+    shutil.rmtree(site.target / "subjects")
+    truncate_newest(site.target, "sra")
+    new = site.spare()
+    rejected = site.restore_on(new, "--rehearsal")
+    assert len(losses(rejected)) == 3 and "this rehearsal has the losses" in rejected.stderr
+    assert_unchanged(site, new)
+    assert_restored(accept_losses(rejected, SKIPPED_BACKUPS, LOST_KEYS, KEYLESS))
+
+
+def test_another_target_replaces_what_is_lost(site):
+    site.add_target("second")
+    write_and_fail(site)
+    shutil.rmtree(site.target / "subjects")
+    truncate_newest(site.target, "sra")
+    new = site.spare()
+    assert_restored(site.restore_on(new))
+    new.start()
+    assert (new.get("bed/7"), new.get("person/1/notes")) == ("taken", "a")
+
+
+@pytest.mark.parametrize("pattern", ["*/incremental/*.sra", "subjects/*/*.srk"], ids=["archive", "keys"])
+def test_an_object_that_cannot_be_read_is_no_loss(site, pattern):
+    write_and_fail(site)
+    sorted(site.target.glob(pattern))[-1].chmod(0)
+    new = site.spare()
+    # Root could read the file anyway.
+    limit = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] if os.getuid() == 0 else []
+    failed = subprocess.run([*limit, STRONGROOM, "backup", "restore", "--from", site.url, "--recovery-key", site.key,
+                             "--config", new.nodes[0].config_path], capture_output=True, text=True,
+                            timeout=WAIT_TIMEOUT_S, check=False)
+    assert failed.returncode == 1 and "Permission denied" in failed.stderr and not losses(failed), failed.stdout
+    assert_unchanged(site, new)
+
+
+@pytest.mark.parametrize("point", ["before the erasure", "newest"])
+def test_stale_keys_do_not_revive_an_erased_subject(site, point):
+    site.run()
+    run(site.cluster, "put person/1/notes a", "put person/2/notes b", "put person/3/notes c")
+    site.back_up(site.cluster)
+    early = site.cluster.revision()
+    assert site.first.stop() == 0
+    stale = shutil.copytree(site.target / "subjects", site.path / "stale")
+    site.cluster.start()
+    erase(site.cluster, 1)
+    hide(site.cluster, 2)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    shutil.rmtree(site.target / "subjects")
+    shutil.copytree(stale, site.target / "subjects")
+
+    new = site.spare()
+    rejected = site.restore_on(new, *([] if point == "newest" else ["--at", str(early)]))
+    assert_unchanged(site, new)
+    assert_restored(accept_losses(rejected, STALE_KEYS))
+    new.start()
+    assert hidden(new) == [2]
+    assert readable(new) == readable(new, revision=early) == [3]
