@@ -82,7 +82,7 @@ def test_one_digest_covers_early_and_late_losses(site):
     assert_unchanged(site, new)
     assert_restored(site.restore_on(new, "--accept", digest))
     new.start()
-    assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", None)
+    assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", "")
 
 
 def test_a_rehearsal_needs_consent_too(site):
