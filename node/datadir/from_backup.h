@@ -23,6 +23,7 @@ struct sr_restore {
     struct sr_targets targets; /* where to fetch from: one archive at a time from each */
     struct sr_fetch *fetch;    /* as sr_fetch_all takes it */
     const struct sr_archive_keyring *keys;
+    struct sr_recovery_keys other_keys; /* as in struct sr_stage */
     struct sr_subject_source subjects;
     struct sr_bytes control_rows;      /* as in struct sr_staged_options */
     const struct sr_destination *dest; /* of data_dir */

@@ -196,7 +196,9 @@ const struct command restore_test_commands[] = {
         "signed. Signs the result with the recovery key, and uploads it to the target, where the "
         "cluster finds it. Exits with 1 if the backup cannot be restored or cannot be read, and "
         "reports which.",
-        OPTIONS(OPTION("--recovery-key FILE", "a private recovery key", .is_required = true),
+        OPTIONS(OPTION("--recovery-key FILE",
+                       "a private recovery key; further ones are tried for the subject keys",
+                       .is_required = true, .max_count = SR_RECOVERY_KEYS_MAX),
                 OPTION("--work DIR", "parent of the scratch directory, with space for three times "
                                      "the backup (default: the current directory)"),
                 OPTION("--no-upload", "do not upload the result, so that read access is enough"),

@@ -13,17 +13,18 @@
 
 #include "base/check.h"
 #include "node/config/backup.h"
+#include "proto/message.h"
 #include "storage/encryption/archive_key.h"
 
 const struct command_option source_options[] = {
-    OPTION("--from URL", "location of the backups: s3://BUCKET/PREFIX or file:///DIR"),
+    OPTION("--from URL",
+           "location of the backups: s3://BUCKET/PREFIX or file:///DIR. Repeat it to name further "
+           "locations of subject keys",
+           .max_count = 1 + SOURCE_PEERS_MAX),
     OPTION("--target NAME", "instead of --from, a target in backup.targets of the configuration"),
     OPTION("--cluster ID", "the cluster, if the target has backups of several"),
     OPTION("--signed-by FINGERPRINT",
            "ignore backups that another key signed; without it, compare the printed fingerprint"),
-    OPTION("--keys-from URL", "location of the subject keys, if the target has a subject_keys_url"),
-    OPTION("--keys-recovery-key FILE", "decrypt the subject keys and the newest users with this "
-                                       "key; they are encrypted only for the newest recovery keys"),
     OPTION("--profile NAME", "profile in the S3 credentials file"),
     {0}};
 
@@ -133,24 +134,57 @@ int source_open_target(struct source *source, struct sr_target **ret, struct sr_
     return sr_target_open(&source->settings, ret, err);
 }
 
+/* Opens the location of the subject keys that a further --from names. Unless the configuration has
+ * that target, it is accessed like the first. */
+static int open_peer(const struct source *source, const char *url, struct sr_target **ret,
+                     struct sr_err *err)
+{
+    struct source peer = {.flags = source->flags, .ignore_rate_limit = source->ignore_rate_limit};
+    struct sr_target_config settings = source->settings;
+    peer.flags.url = url;
+    const struct sr_config_target *found = find_target(&peer, source->config);
+    if (found != NULL) {
+        SR_TRY(resolve_target(&peer, source->config, &settings, err));
+        url = found->subject_keys_url != NULL ? found->subject_keys_url : url;
+    }
+    settings = sr_target_config_for_url(settings, url);
+    return sr_target_open(&settings, ret, err);
+}
+
 static int open_subjects(const struct command_context *ctx, struct source *source,
                          struct sr_err *err)
 {
+    struct sr_subject_source *subjects = &source->subjects;
     const struct sr_config_target *found = find_target(source, source->config);
-    const char *url =
-        option_text(ctx, "--keys-from", found != NULL ? found->subject_keys_url : NULL);
-    source->keys_url = url;
-    const char *key_path = option_text(ctx, "--keys-recovery-key", NULL);
-    if (url != NULL) {
-        struct sr_target_config keys_config = sr_target_config_for_url(source->settings, url);
-        SR_TRY(sr_target_open(&keys_config, &source->subjects.target, err));
+    const char *url = NULL;
+    source->keys_url = found != NULL ? found->subject_keys_url : NULL;
+    if (source->keys_url != NULL) {
+        struct sr_target_config settings =
+            sr_target_config_for_url(source->settings, source->keys_url);
+        SR_TRY(sr_target_open(&settings, &subjects->target, err));
     }
-    int status = SR_OK;
-    if (key_path != NULL) {
-        status = sr_recovery_private_read(key_path, &source->subjects_key, err);
-        source->subjects.key = source->subjects_key;
+    subjects->keys = (struct sr_recovery_keys){source->keys, source->key_count};
+    subjects->peers.list = source->peers;
+    while ((url = option_at(ctx, "--from", 1 + subjects->peers.count)) != NULL) {
+        SR_TRY(open_peer(source, url, &source->peers[subjects->peers.count], err));
+        subjects->peers.count++;
     }
-    return status;
+    return SR_OK;
+}
+
+/* Keeps the announcement at @location in source->current_at_keys, if it is the highest so far. */
+static void read_current_at(struct source *source, struct sr_target *location)
+{
+    SR_AUTO(sr_announcement_close) struct sr_announcement found = {0};
+    const Strongroom__Generation *current = source_current(source);
+    const Strongroom__Announcement *known = source->current_at_keys.body;
+    (void)sr_announcement_read_current(location, current->cluster_id, &found, &(struct sr_err){0});
+    if (found.body != NULL && found.body->generation->store_id == current->store_id &&
+        sr_generation_is_higher(found.body->generation,
+                                known != NULL ? known->generation : current)) {
+        sr_announcement_close(&source->current_at_keys);
+        source->current_at_keys = SR_TAKE(found);
+    }
 }
 
 /* After a move to another target, the keys are there, and so may be the only announcement of the
@@ -158,18 +192,16 @@ static int open_subjects(const struct command_context *ctx, struct source *sourc
 static void find_current_keys(struct source *source)
 {
     const Strongroom__Announcement *current = source->current.body;
-    if (source->subjects.target != NULL && current != NULL) {
-        (void)sr_announcement_read_current(source->subjects.target, current->generation->cluster_id,
-                                           &source->current_at_keys, &(struct sr_err){0});
-    }
-    const Strongroom__Announcement *at_keys = source->current_at_keys.body;
     if (current == NULL) {
         return;
     }
-    if (at_keys != NULL && at_keys->generation->store_id == current->generation->store_id &&
-        sr_generation_is_higher(at_keys->generation, current->generation)) {
-        current = at_keys;
+    if (source->subjects.target != NULL) {
+        read_current_at(source, source->subjects.target);
     }
+    for (size_t i = 0; i < source->subjects.peers.count; i++) {
+        read_current_at(source, source->peers[i]);
+    }
+    current = source->current_at_keys.body != NULL ? source->current_at_keys.body : current;
     source->subjects.current_id = current->generation->cluster_id;
     source->subjects.lineage = current->lineage;
     if (current->lineage->restored != NULL) {
@@ -181,11 +213,16 @@ static void find_current_keys(struct source *source)
 int source_open(struct command_context *ctx, struct source *source, size_t count,
                 struct sr_err *err)
 {
-    const char *key_path = option_text(ctx, "--recovery-key", NULL);
+    const char *path = NULL;
+    source->flags.url = option_at(ctx, "--from", 0);
     source->config = option_is_set(ctx, "--config") ? command_config(ctx) : NULL;
-    if (key_path != NULL) {
-        SR_TRY(sr_recovery_private_read(key_path, &source->key, err));
+    while ((path = option_at(ctx, "--recovery-key", source->key_count)) != NULL) {
+        struct sr_recovery_private *key = NULL;
+        sr_check(source->key_count < SR_RECOVERY_KEYS_MAX); /* the option's max_count */
+        SR_TRY(sr_recovery_private_read(path, &key, err));
+        source->keys[source->key_count++] = key;
     }
+    source->key = source->keys[0];
     SR_TRY(resolve_target(source, source->config, &source->settings, err));
     while (source->count < count) {
         SR_TRY(source_open_target(source, &source->targets[source->count], err));
@@ -209,8 +246,12 @@ void source_close(struct source *source)
     sr_announcement_close(&source->current);
     sr_announcement_close(&source->current_at_keys);
     sr_target_close(source->subjects.target);
-    sr_recovery_private_free(source->subjects_key);
-    sr_recovery_private_free(source->key);
+    for (size_t i = 0; i < source->subjects.peers.count; i++) {
+        sr_target_close(source->peers[i]);
+    }
+    for (size_t i = 0; i < source->key_count; i++) {
+        sr_recovery_private_free(sr_unconst(source->keys[i]));
+    }
 }
 
 const Strongroom__Generation *source_current(const struct source *source)

@@ -14,6 +14,7 @@
 #include "storage/target/target.h"
 
 #define SOURCE_PARALLEL_MAX 32
+#define SOURCE_PEERS_MAX    SR_BACKUP_TARGETS_MAX /* the values of --from after the first */
 #define SOURCE_OPTIONS      source_options, s3_options
 
 extern const struct command_option source_options[], s3_options[];
@@ -27,14 +28,16 @@ struct source {
     const char *signed_by;
 
     /* Set by source_open. */
-    struct sr_config *config;                 /* from --config, or NULL */
-    struct sr_recovery_private *key;          /* from --recovery-key, or NULL */
-    struct sr_recovery_private *subjects_key; /* from --keys-recovery-key, or NULL */
+    struct sr_config *config;                                     /* from --config, or NULL */
+    const struct sr_recovery_private *keys[SR_RECOVERY_KEYS_MAX]; /* from --recovery-key; owned */
+    size_t key_count;
+    const struct sr_recovery_private *key;     /* the first of those, or NULL */
+    struct sr_target *peers[SOURCE_PEERS_MAX]; /* for `subjects` */
     struct sr_subject_source subjects;
     struct sr_target_config settings; /* of the target */
     const char *keys_url;             /* of the subject keys; NULL: they are with the backups */
     struct sr_announcement current;   /* without a body if it is unknown */
-    struct sr_announcement current_at_keys;         /* likewise, where the subject keys are */
+    struct sr_announcement current_at_keys; /* likewise, the highest where subject keys are */
     char current_signer[SR_FINGERPRINT_CHARS + 1];  /* for `subjects` */
     struct sr_target *targets[SOURCE_PARALLEL_MAX]; /* the same target, once per thread */
     size_t count;

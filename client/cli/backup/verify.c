@@ -147,15 +147,15 @@ const struct command verify_commands[] = {
         "on disk. Exits with 1 if a backup is invalid or "
         "cannot be read, and reports which. Unlike `backup test`, it covers all backups but "
         "restores none.",
-        OPTIONS(
-            OPTION(
-                "--recovery-key FILE",
-                "also decrypt the archives with this private recovery key, and check each record"),
-            OPTION("--known REVISION", "fail if the backups do not reach this revision", .min = 1,
-                   .max = INT64_MAX - 1),
-            OPTION("--config FILE", "read the target's settings from a node's configuration"),
-            OPTION("--parallel N",
-                   "read N archives at a time, with 24 MiB of memory each (default: 4)", .min = 1,
-                   .max = SOURCE_PARALLEL_MAX)),
+        OPTIONS(OPTION("--recovery-key FILE",
+                       "also decrypt the archives with this private recovery key, and check each "
+                       "record; further ones are tried for the subject keys",
+                       .max_count = SR_RECOVERY_KEYS_MAX),
+                OPTION("--known REVISION", "fail if the backups do not reach this revision",
+                       .min = 1, .max = INT64_MAX - 1),
+                OPTION("--config FILE", "read the target's settings from a node's configuration"),
+                OPTION("--parallel N",
+                       "read N archives at a time, with 24 MiB of memory each (default: 4)",
+                       .min = 1, .max = SOURCE_PARALLEL_MAX)),
         SOURCE_OPTIONS),
     {0}};

@@ -169,7 +169,8 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     struct takeover_parent parent = {
         .index = sr_store_applied_index(best->store),
         .store = best->store,
-        .keyring = keyring.secret != NULL ? &keyring : NULL,
+        .keyrings = &keyring,
+        .keyring_count = keyring.secret != NULL,
         .generation = sr_generation_of(membership, membership->lineage, best->cluster_id),
         .revision = sr_store_revision(best->store),
         .signing_key = sr_bytes_from(catalog->public_key),

@@ -58,7 +58,9 @@ struct restore {
     const char *accepted;        /* --accept */
     struct takeover takeover;
     struct takeover_parent parent;
-    struct sr_archive_keyring keyring;
+    struct sr_archive_keyring keyrings[SR_RECOVERY_KEYS_MAX]; /* one for each --recovery-key */
+    /* The one that decrypts the full backup. Only it signs, like a --takeover-key. */
+    const struct sr_recovery_private *key;
     struct takeover_locations locations;
     /* Those that need consent in a rehearsal, which only prints the losses of its takeover. */
     struct losses rehearsal_losses;
@@ -128,9 +130,10 @@ static int check_subject_keys(struct restore *restore)
     sr_buf_wipe(&keys);
     if (status == SR_KEY) {
         restore_print_error(
-            "use --keys-recovery-key FILE to specify a newer recovery key for the subject keys");
+            "the subject keys need a newer recovery key: add it as another --recovery-key");
     } else if (is_lost(status) && restore->dry_run) {
-        restore_print_error("if the subject keys are elsewhere, add that location as --keys-from");
+        restore_print_error(
+            "if the subject keys are elsewhere, add that location as another --from");
     }
     return is_lost(status) && !restore->dry_run ? SR_OK : status;
 }
@@ -168,6 +171,29 @@ static int skip_corrupt_manifests(struct restore *restore, int status)
     return is_lost(salvaged) ? status : sr_err_set(&restore->err, salvaged, "%s", err.text);
 }
 
+/* Returns the first --recovery-key that decrypts the archive of @manifest, or NULL. */
+static const struct sr_recovery_private *find_key(const struct source *source,
+                                                  const struct sr_manifest *manifest)
+{
+    for (size_t i = 0; i < source->key_count; i++) {
+        if (sr_plan_can_decrypt(manifest, &source->keys[i]->public_half)) {
+            return source->keys[i];
+        }
+    }
+    return NULL;
+}
+
+/* SR_KEY: no --recovery-key decrypts one of the archives. */
+static int check_keys(const struct source *source, const struct sr_plan *plan, struct sr_err *err)
+{
+    for (size_t i = 0; i < plan->step_count; i++) {
+        if (find_key(source, plan->steps[i]) == NULL) {
+            return sr_plan_check_archive_key(plan->steps[i], &source->key->public_half, err);
+        }
+    }
+    return SR_OK;
+}
+
 static int make_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
@@ -185,10 +211,8 @@ static int make_plan(struct restore *restore)
         sr_err_prefix(err, "--cluster ID is required");
     }
     SR_TRY(status);
-    if (restore->source.key != NULL) {
-        SR_TRY(sr_plan_check_key(plan, &restore->source.key->public_half, err));
-    }
-    return SR_OK;
+    restore->key = find_key(&restore->source, sr_plan_base(plan));
+    return restore->source.key_count > 0 ? check_keys(&restore->source, plan, err) : SR_OK;
 }
 
 /* ---- Restoring ---- */
@@ -298,15 +322,14 @@ static void print_created(const struct restore *restore, const struct sr_restore
 
 /* Lists the keys that may decrypt the source's later backups, and returns their number. */
 static size_t list_keyrings(const struct restore *restore,
-                            struct sr_archive_keyring ret[SR_TAKEOVER_SIGNATURES_MAX + 1])
+                            struct sr_archive_keyring ret[TAKEOVER_KEYRINGS_MAX])
 {
     size_t count = 0;
     for (size_t i = 0; i < restore->takeover.key_count; i++) {
         ret[count++] = (struct sr_archive_keyring){.recovery_private = restore->takeover.keys[i]};
     }
-    if (restore->source.subjects_key != NULL) {
-        ret[count++] =
-            (struct sr_archive_keyring){.recovery_private = restore->source.subjects_key};
+    for (size_t i = 0; i < restore->source.key_count; i++) {
+        ret[count++] = restore->keyrings[i];
     }
     return count;
 }
@@ -318,7 +341,7 @@ static const struct sr_manifest *read_old_policy(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
     const struct sr_manifest *manifest = plan->newest;
-    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
     size_t count = list_keyrings(restore, keyrings);
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     struct sr_err ignored = {0};
@@ -362,7 +385,7 @@ static uint64_t restored_index(const struct restore *restore)
 static void read_later_backups(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
-    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
     struct sr_control_source source = {.targets = targets_of(restore),
                                        .cluster_id = plan->cluster_id,
                                        .signers = {plan->full[plan->full_count - 1]->public_key},
@@ -405,8 +428,6 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
     const struct sr_plan *plan = restore->plan;
     const Strongroom__Generation *generation = plan->full[plan->full_count - 1]->body->generation;
     bool is_salvaged = restore->plan_options.salvage;
-    restore->keyring =
-        (struct sr_archive_keyring){.recovery_private = restore->source.subjects_key};
     struct takeover_parent parent = {
         .generation = generation != NULL ? *generation : sr_generation_first(plan->cluster_id),
         /* So another target that has the skipped revisions is listed as a loss, with its name. */
@@ -416,7 +437,8 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
         .index = plan->newest->body->index,
         /* Another target may have the rows that are corrupt at this one. */
         .has_rows = restore->takeover.losses.count == 0 && !is_salvaged,
-        .keyring = restore->keyring.recovery_private != NULL ? &restore->keyring : NULL,
+        .keyrings = restore->keyrings,
+        .keyring_count = restore->source.key_count,
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
         .policy_ms = plan->newest->body->started_ms};
     const struct sr_manifest *with_policy = read_old_policy(restore);
@@ -457,7 +479,7 @@ static int prepare_takeover(const struct command_context *ctx, struct restore *r
     restore->rehearsal_losses = (struct losses){0};
     sr_policy_close(&restore->old_policy);
     restore->old_policy = (struct sr_policy){0};
-    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->source.key, &restore->err));
+    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->key, &restore->err));
     read_later_backups(restore);
     SR_TRY(plan_takeover(ctx, restore));
     takeover_list_locations(&restore->takeover, &restore->locations);
@@ -491,7 +513,7 @@ static int try_substitute(struct restore *restore, struct sr_restore request,
         return is_lost(status) || status == SR_REJECTED || status == SR_FORMAT ? SR_OK : status;
     }
     if (restore_ends_early(plan, restore->plan->revision) ||
-        sr_plan_check_key(plan, &restore->source.key->public_half, err) != SR_OK) {
+        check_keys(&restore->source, plan, err) != SR_OK) {
         return SR_OK;
     }
     sr_path_join(restore->substitute_dir, request.fetch->dir, "other-target");
@@ -584,7 +606,7 @@ static int confirm_losses(void *arg, const struct sr_stage_result *result, struc
 static int take_over(const struct command_context *ctx, struct restore *restore)
 {
     struct restore_progress progress;
-    struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
+    struct sr_archive_keyring keys = {0};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->destination.work};
     struct sr_restore request = {.config = restore->config,
@@ -593,6 +615,7 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
                                  .targets = targets_of(restore),
                                  .fetch = &fetch,
                                  .keys = &keys,
+                                 .other_keys = {restore->source.keys, restore->source.key_count},
                                  .subjects = restore->source.subjects,
                                  .dest = &restore->destination,
                                  .confirm = confirm_losses,
@@ -611,6 +634,7 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
     struct sr_fetch substitute_fetch = {.dir = restore->substitute_dir};
     request.fetch = restore->substitute != NULL ? &substitute_fetch : &fetch;
     request.plan = records_plan(restore);
+    keys.recovery_private = restore->key;
     restore_progress_begin(&progress, "restore", request.plan);
     request.subjects.may_be_stale = request.subjects.drops_keyless = true; /* see confirm_losses */
     request.subjects.fallbacks =
@@ -636,6 +660,9 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
                              (size_t)option_number(ctx, "--parallel", PARALLEL), &restore->err);
     restore->config = restore->source.config;
     SR_TRY(status);
+    for (size_t i = 0; i < restore->source.key_count; i++) {
+        restore->keyrings[i].recovery_private = restore->source.keys[i];
+    }
     if (restore->config != NULL) {
         SR_TRY(find_destination(restore));
     }
@@ -722,7 +749,9 @@ const struct command restore_commands[] = {
         "and asks for your consent.\n"
         "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
         OPTIONS(
-            OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
+            OPTION("--recovery-key FILE",
+                   "a private recovery key of the old cluster; repeat it if the keys have changed",
+                   .max_count = SR_RECOVERY_KEYS_MAX),
             OPTION("--config FILE", "the configuration of the new node, whose data_dir is created"),
             OPTION("--new-policy",
                    "start with cluster.initial_policy instead of the policy in the backup"),

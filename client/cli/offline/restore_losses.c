@@ -73,7 +73,7 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
 {
     bool is_damaged = list_damage(losses, result);
     if (result->staged.keyless > 0) {
-        losses_add(losses, "if their keys are elsewhere, add that location as --keys-from",
+        losses_add(losses, "if their keys are elsewhere, add that location as another --from",
                    "%" PRIu64 " records or retained versions have no key, and are not restored",
                    result->staged.keyless);
     }

@@ -31,6 +31,9 @@
 /* Those of the old policy, of the configuration, and of the later policies, and the source. */
 #define TAKEOVER_TARGETS_MAX ((2 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
 
+/* The keys that sign, and those of the parent. */
+#define TAKEOVER_KEYRINGS_MAX (SR_TAKEOVER_SIGNATURES_MAX + SR_RECOVERY_KEYS_MAX)
+
 extern const struct command_option takeover_options[];
 
 /* The cluster whose state the new one gets. */
@@ -42,8 +45,9 @@ struct takeover_parent {
      * may never have been committed. */
     bool has_rows;
     struct sr_store *store; /* the history of a disk; NULL: a restore has none yet */
-    const struct sr_archive_keyring *keyring; /* also decrypts its backups; may be NULL */
-    struct sr_bytes signing_key;              /* of its backups; empty: it has none */
+    const struct sr_archive_keyring *keyrings; /* these also decrypt its backups */
+    size_t keyring_count;                      /* at most SR_RECOVERY_KEYS_MAX */
+    struct sr_bytes signing_key;               /* of its backups; empty: it has none */
     const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
     uint64_t policy_ms;             /* a time at which it had that policy, by its own clock */
     /* A policy with a higher stamp replaces that one. Zero if it is unknown. */

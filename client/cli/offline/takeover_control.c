@@ -29,7 +29,7 @@ struct takeover_read {
     bool is_source; /* the new cluster gets its records from them */
     struct sr_control_source source;
     uint8_t signers[2][SR_SIGNING_BYTES];
-    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
     struct sr_fetched_backups fetched;
 };
 
@@ -173,12 +173,12 @@ static void read_target(struct takeover *takeover, struct takeover_target *targe
 void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
                            const struct sr_policy *policy)
 {
-    struct sr_archive_keyring keyrings[SR_TAKEOVER_SIGNATURES_MAX + 1];
+    struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
     struct sr_control_source source = {
         .signers = {parent->signing_key.size == SR_SIGNING_BYTES ? parent->signing_key.data : NULL},
         .keyrings = keyrings};
-    if (parent->keyring != NULL) {
-        keyrings[source.keyring_count++] = *parent->keyring;
+    for (size_t i = 0; i < parent->keyring_count; i++) {
+        keyrings[source.keyring_count++] = parent->keyrings[i];
     }
     for (size_t i = 0; i < takeover->key_count; i++) {
         keyrings[source.keyring_count++] =

@@ -303,24 +303,30 @@ static void id_text(const uint8_t id[SR_KEY_ID_BYTES], char out[2 * SR_KEY_ID_BY
     snprintf(out, 2 * SR_KEY_ID_BYTES + 1, "%016" PRIx64, sr_get_u64(id));
 }
 
+int sr_plan_check_archive_key(const struct sr_manifest *manifest,
+                              const struct sr_recovery_public *key, struct sr_err *err)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    char own[2 * SR_KEY_ID_BYTES + 1];
+    char others[SR_RECOVERY_KEYS_MAX * (2 * SR_KEY_ID_BYTES + 2)] = "";
+    if (sr_plan_can_decrypt(manifest, key)) {
+        return SR_OK;
+    }
+    for (size_t k = 0; k < body->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
+        char candidate[2 * SR_KEY_ID_BYTES + 1];
+        id_text(body->recovery_key_ids[k].data, candidate);
+        snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", candidate);
+    }
+    id_text(key->id, own);
+    return sr_err_set(err, SR_KEY, "%s is not encrypted for recovery key %s, but for%s",
+                      body->object, own, others[0] == '\0' ? " none" : others);
+}
+
 int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,
                       struct sr_err *err)
 {
-    char own[2 * SR_KEY_ID_BYTES + 1];
-    char others[SR_RECOVERY_KEYS_MAX * (2 * SR_KEY_ID_BYTES + 2)] = "";
     for (size_t i = 0; i < plan->step_count; i++) {
-        const Strongroom__Manifest *body = plan->steps[i]->body;
-        if (sr_plan_can_decrypt(plan->steps[i], key)) {
-            continue;
-        }
-        for (size_t k = 0; k < body->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
-            char candidate[2 * SR_KEY_ID_BYTES + 1];
-            id_text(body->recovery_key_ids[k].data, candidate);
-            snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", candidate);
-        }
-        id_text(key->id, own);
-        return sr_err_set(err, SR_KEY, "%s is not encrypted for recovery key %s, but for%s",
-                          body->object, own, others[0] == '\0' ? " none" : others);
+        SR_TRY(sr_plan_check_archive_key(plan->steps[i], key, err));
     }
     return SR_OK;
 }

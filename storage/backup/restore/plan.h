@@ -139,5 +139,8 @@ bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_rec
  * would. */
 int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,
                       struct sr_err *err);
+/* The same for the archive of @manifest. */
+int sr_plan_check_archive_key(const struct sr_manifest *manifest,
+                              const struct sr_recovery_public *key, struct sr_err *err);
 
 #endif

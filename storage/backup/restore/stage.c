@@ -17,6 +17,7 @@
 struct staging {
     struct sr_stage *stage;
     struct sr_staged *staged;
+    struct sr_archive_keyring keyring; /* of the current archive */
     struct sr_archive_keys keys;
     size_t number; /* of the step */
     int fd;        /* of its archive */
@@ -62,11 +63,26 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
     return sr_manifest_check_info(manifest, &staging->info, err);
 }
 
+/* A plan that skips a corrupt full backup can span a change of the recovery keys. */
+static struct sr_archive_keyring keyring_for(const struct sr_stage *stage,
+                                             const struct sr_manifest *manifest)
+{
+    struct sr_archive_keyring keyring = *stage->keys;
+    for (size_t i = 0; i < stage->other_keys.count && keyring.recovery_private != NULL &&
+                       !sr_plan_can_decrypt(manifest, &keyring.recovery_private->public_half);
+         i++) {
+        keyring.recovery_private = stage->other_keys.list[i];
+    }
+    return keyring;
+}
+
 static int put_step(struct staging *staging, struct sr_err *err)
 {
     const struct sr_manifest *manifest = staging->stage->plan->steps[staging->number];
     char path[PATH_MAX];
     SR_TRY(sr_fetch_path(staging->stage->fetch, manifest, path, err));
+    staging->keyring = keyring_for(staging->stage, manifest);
+    staging->keys = sr_archive_keys_of(&staging->keyring);
     staging->bytes = 0;
     staging->fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (staging->fd < 0) {
@@ -138,7 +154,7 @@ static uint64_t until_index(const struct sr_plan *plan)
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err)
 {
     struct sr_stage_result result = {0};
-    struct staging staging = {.stage = stage, .keys = sr_archive_keys_of(stage->keys), .fd = -1};
+    struct staging staging = {.stage = stage, .fd = -1};
     sr_check(stage->plan->step_count > 0);
     stage->staged.from_cluster_id = stage->plan->cluster_id;
     stage->staged.until_revision = stage->plan->until_revision;

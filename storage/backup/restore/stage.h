@@ -28,7 +28,9 @@ struct sr_stage {
     const struct sr_fetch *fetch;          /* knows where the archives are; its progress is not
                                             * called */
     const struct sr_archive_keyring *keys; /* recovery_private, or the cluster's secret */
-    struct sr_subject_source subjects;     /* without a target: that of @fetch */
+    struct sr_recovery_keys
+        other_keys; /* for archives that the recovery key of @keys does not decrypt */
+    struct sr_subject_source subjects; /* without a target: that of @fetch */
     /* The caller sets writer, configuration, membership, skips_revisions, and mark_compacted. The
      * old cluster's ID and the bounds come from the plan. */
     struct sr_staged_options staged;

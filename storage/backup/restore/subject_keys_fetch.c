@@ -112,7 +112,6 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                                   .omits_lost = source->drops_keyless};
     int status = SR_NOT_FOUND;
     int attempts = LISTINGS_MAX;
-    keyring.recovery_private = source->key != NULL ? source->key : keyring.recovery_private;
     bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
     for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
         status = sr_subject_keys_list(target, needed->lineage, &list, err);
@@ -132,6 +131,10 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
             }
             int got = get_keys(&downloads, target, name, fingerprint, has_key ? &keyring : NULL,
                                ret, &cause);
+            for (size_t k = 0; got == SR_KEY && k < source->keys.count; k++) {
+                struct sr_archive_keyring other = {.recovery_private = source->keys.list[k]};
+                got = get_keys(&downloads, target, name, fingerprint, &other, ret, &cause);
+            }
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
             min_epoch = got == SR_KEY ? name->point.epoch : min_epoch;
@@ -231,15 +234,42 @@ static int search_location(const struct search *search, struct sr_target *locati
                            : status;
 }
 
-/* The keys count as lost only if they are lost at every location. */
-static int search_locations(const struct search *search, struct sr_buf *ret, struct sr_err *err)
+/* Reads @peer, and keeps the newer keys in @ret and @head. @status is the result so far. The
+ * operator has named the peer, so an error there counts even if other keys were found. */
+static int search_peer(struct search search, struct sr_target *peer, int status,
+                       struct sr_subject_keys_name *head, struct sr_buf *ret, struct sr_err *err)
 {
-    const struct sr_subject_source *source = &search->source;
+    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
+    struct sr_subject_keys_name found = {0};
+    struct sr_err cause = {0};
+    search.source.fetched = &found;
+    int got = search_location(&search, peer, &keys, &cause);
+    if (got != SR_OK) {
+        return is_lost(got) ? status : sr_err_set(err, got, "%s", cause.text);
+    }
+    if (status != SR_OK || (found.cluster_id == head->cluster_id && found.index > head->index)) {
+        sr_buf_wipe(ret);
+        *ret = SR_TAKE(keys);
+        *head = found;
+    }
+    return SR_OK;
+}
+
+/* The keys count as lost only if they are lost at every location. */
+static int search_locations(const struct search *given, struct sr_buf *ret, struct sr_err *err)
+{
+    struct sr_subject_keys_name unused = {0};
+    struct search search = *given;
+    struct sr_subject_source *source = &search.source;
+    source->fetched = source->fetched != NULL ? source->fetched : &unused;
     int status =
-        search_location(search, source->target != NULL ? source->target : search->target, ret, err);
+        search_location(&search, source->target != NULL ? source->target : search.target, ret, err);
+    for (size_t i = 0; (status == SR_OK || is_lost(status)) && i < source->peers.count; i++) {
+        status = search_peer(search, source->peers.list[i], status, source->fetched, ret, err);
+    }
     for (size_t i = 0; status != SR_OK && i < source->fallbacks.count; i++) {
         struct sr_err cause = {0};
-        int got = search_location(search, source->fallbacks.list[i], ret, &cause);
+        int got = search_location(&search, source->fallbacks.list[i], ret, &cause);
         if (got == SR_OK) {
             return SR_OK;
         }

@@ -8,6 +8,12 @@
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/subject_keys.h"
 
+/* Private recovery keys, which are borrowed. */
+struct sr_recovery_keys {
+    const struct sr_recovery_private *const *list;
+    size_t count;
+};
+
 /* What the keys of a restore lack. Zero if they are complete, or if none are needed. */
 struct sr_subject_keys_damage {
     bool is_stale;       /* they may be older than a manifest requires */
@@ -19,8 +25,9 @@ struct sr_subject_keys_damage {
 /* Where the keys come from. NULL: as for the backups. All is borrowed. */
 struct sr_subject_source {
     struct sr_target *target;
-    struct sr_targets fallbacks; /* further locations, which are read only if the keys are lost */
-    const struct sr_recovery_private *key;
+    struct sr_targets peers;      /* further locations, whose keys are used if they are newer */
+    struct sr_targets fallbacks;  /* further locations, which are read only if the keys are lost */
+    struct sr_recovery_keys keys; /* tried if that of the backups does not decrypt them */
     /* The current cluster, whose keys replace those of the clusters that it has inherited; 0: it is
      * unknown. */
     uint64_t current_id;

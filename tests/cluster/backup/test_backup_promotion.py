@@ -98,7 +98,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
 
     # Without a backup of the successor, the predecessor is used. A cluster that only claims to be one is not.
     shutil.copytree(deployment.target / "generations", before / "generations")
-    planned = cluster.strongroom("backup", "restore", "--dry-run", "--from", f"file://{before}", "--keys-from",
+    planned = cluster.strongroom("backup", "restore", "--dry-run", "--from", f"file://{before}", "--from",
                                  deployment.url).stdout
     assert f"cluster {new} (" in planned and "is current, but has no full backup here yet" in planned
     shutil.copytree(deployment.target / new, before / ("f" * 16))

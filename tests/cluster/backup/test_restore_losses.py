@@ -144,3 +144,18 @@ def test_stale_keys_do_not_revive_an_erased_subject(site, point):
     new.start()
     assert hidden(new) == [2]
     assert readable(new) == readable(new, revision=early) == [3]
+
+
+def test_every_from_and_every_recovery_key_is_tried(site):
+    write_and_fail(site)
+    (site.path / "keys").mkdir()
+    (site.target / "subjects").rename(site.path / "keys/subjects")
+    (site.path / "empty").mkdir()
+    new = site.spare()
+    digest_of(site.restore_on(new, "--from", f"file://{site.path}/empty"), LOST_KEYS, KEYLESS)
+    unrelated, _ = site.new_key("unrelated")
+    assert_restored(new.strongroom("backup", "restore", "--config", new.nodes[0].config_path, "--from", site.url,
+                                   "--from", f"file://{site.path}/empty", "--from", f"file://{site.path}/keys",
+                                   "--recovery-key", unrelated, "--recovery-key", site.key, check=False))
+    new.start()
+    assert new.get("person/1/notes") == "a"

@@ -52,4 +52,4 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
     assert restored_revision(restore("--from", new)) == after
     assert restored_revision(accept_losses(restore("--target", "far"), LATER_BACKUPS)) == before
     shutil.rmtree(deployment.target / "subjects")
-    assert restored_revision(accept_losses(restore("--from", old, "--keys-from", new), LATER_BACKUPS)) == before
+    assert restored_revision(accept_losses(restore("--from", old, "--from", new), LATER_BACKUPS)) == before

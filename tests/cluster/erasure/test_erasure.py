@@ -219,8 +219,8 @@ def test_subject_keys_follow_a_new_recovery_key(deployment):
     erase(cluster, "person/3/")
     cluster.strongroom("backup", "create")
     cluster.close()
-    assert "--keys-recovery-key" in restore_new_cluster(deployment, "--at", str(early)).stderr
-    assert restore_new_cluster(deployment, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
+    assert "another --recovery-key" in restore_new_cluster(deployment, "--at", str(early)).stderr
+    assert restore_new_cluster(deployment, "--at", str(early), "--recovery-key", newer).returncode == 0
     assert records(deployment.start()) == {b"person/1/notes": b"one"}
     assert restore_new_cluster(deployment, "--recovery-key", newer).returncode == 0
     assert len(records(deployment.start())) == 2
