@@ -73,7 +73,7 @@ struct restore {
     char *data_dir; /* the configured value, restored before the configuration is freed */
     int lock_fd;
     struct sr_plan_exclusion excluded[RESTORE_EXCLUDED_MAX]; /* corrupt archives to skip */
-    struct sr_err damage; /* the first reason for plan_options.salvage */
+    struct sr_err corruption; /* the first reason for plan_options.salvage */
     struct sr_err err;
 };
 
@@ -118,7 +118,7 @@ static bool is_lost(int status)
 }
 
 /* Fails early if the subject keys cannot be read or decrypted. The restore fetches them again,
- * because a subject may be erased in the meantime, and only then settles for damaged ones. */
+ * because a subject may be erased in the meantime, and only then settles for corrupt ones. */
 static int check_subject_keys(struct restore *restore)
 {
     struct sr_buf keys = {0};
@@ -157,11 +157,11 @@ static int read_manifests(struct restore *restore, struct sr_err *err)
 }
 
 /* Plans again without the manifests that have made the plan fail with @status. If that does not
- * help, the first error says best what is wrong. */
+ * help, the first error shows best what is wrong. */
 static int skip_corrupt_manifests(struct restore *restore, int status)
 {
     struct sr_err err = {0};
-    restore->damage = restore->err;
+    restore->corruption = restore->err;
     restore->plan_options.salvage = true;
     int salvaged = read_manifests(restore, &err);
     if (salvaged == SR_OK) {
@@ -456,7 +456,7 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
     check_successor_keys(restore, &restore->takeover.losses);
     if (is_salvaged) {
         restore_list_skipped_backups(losses_of(restore), plan, restore->source.settings.url,
-                                     restore->damage.text);
+                                     restore->corruption.text);
     }
     sr_inherited_add_all(&restore->takeover.inherited, plan->newest->body->inherited,
                          plan->newest->body->n_inherited);
@@ -544,7 +544,7 @@ static int find_substitute(struct restore *restore, const struct sr_restore *req
 }
 
 /* Plans again without the archive of @manifest. If that leaves nothing to restore, the archive's
- * own error says best what is wrong. */
+ * own error shows best what is wrong. */
 static int skip_archive(struct restore *restore, const struct sr_manifest *manifest)
 {
     struct sr_restore_options *options = &restore->plan_options;
@@ -553,7 +553,7 @@ static int skip_archive(struct restore *restore, const struct sr_manifest *manif
         return cause.status;
     }
     restore_print_error(cause.text);
-    restore->damage = options->salvage ? restore->damage : cause;
+    restore->corruption = options->salvage ? restore->corruption : cause;
     restore->excluded[options->excluded_count++] = (struct sr_plan_exclusion){
         .kind = (enum sr_archive_kind)manifest->body->kind, .sequence = manifest->body->sequence};
     options->excluded = restore->excluded;
@@ -744,9 +744,9 @@ const struct command restore_commands[] = {
         "of its cluster.members join it when they start with empty data directories. The new "
         "cluster takes over: the old nodes stop for good when they learn of it. If the "
         "restore is interrupted, run the same command again: it reuses what it has downloaded. "
-        "If backups or subject keys are damaged, it restores what it can, but first lists each "
+        "If backups or subject keys are corrupt, it restores what it can, but first lists each "
         "loss "
-        "and asks for your consent.\n"
+        "and requires your consent.\n"
         "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
         OPTIONS(
             OPTION("--recovery-key FILE",
@@ -764,7 +764,7 @@ const struct command restore_commands[] = {
             OPTION(
                 "--dry-run",
                 "only print which backups it would restore, and fail if a manifest or the subject "
-                "keys are damaged; needs no key or configuration"),
+                "keys are corrupt; needs no key or configuration"),
             OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
             OPTION("--parallel N",
                    "download N objects at a time (default: 8); each connection loads credentials, "

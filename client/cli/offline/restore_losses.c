@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Words the losses of a restore from damaged backups. Their texts enter the digest, so they have
+ * Words the losses of a restore from corrupt backups. Their texts enter the digest, so they have
  * nothing that depends on the order of the downloads, or on later backups of a running cluster.
  */
 #include "client/cli/offline/restore_losses.h"
@@ -48,34 +48,34 @@ void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *p
 
 /* A restore repeats the erasures that are later than its keys. It cannot repeat an earlier one that
  * a lost page has shown, because the person may have returned since. */
-static bool list_damage(struct losses *losses, const struct sr_stage_result *result)
+static bool list_corruption(struct losses *losses, const struct sr_stage_result *result)
 {
-    const struct sr_subject_keys_damage *damage = &result->keys_damage;
-    if (damage->is_stale) {
-        losses_add(losses, damage->cause.text,
+    const struct sr_subject_keys_corruption *corruption = &result->keys_corruption;
+    if (corruption->is_stale) {
+        losses_add(losses, corruption->cause.text,
                    "the newest subject keys are lost, so the older %s is used. An erasure that "
                    "only the lost keys had, "
                    "and no readable backup, is not included",
                    result->keys_head.text);
     }
-    if (damage->lacks_pages || damage->is_total) {
+    if (corruption->lacks_pages || corruption->is_total) {
         losses_add(
-            losses, damage->cause.text,
+            losses, corruption->cause.text,
             "%s subject keys are lost. They also showed who was hidden or erased before the "
             "restored backup, so such a subject's values that are older than its pattern, and "
             "therefore not encrypted, can be readable until it is erased again",
-            damage->is_total ? "all" : "some");
+            corruption->is_total ? "all" : "some");
     }
-    return damage->is_stale || damage->lacks_pages || damage->is_total;
+    return corruption->is_stale || corruption->lacks_pages || corruption->is_total;
 }
 
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result)
 {
-    bool is_damaged = list_damage(losses, result);
+    bool is_corrupt = list_corruption(losses, result);
     if (result->staged.keyless > 0) {
         losses_add(losses, "if their keys are elsewhere, add that location as another --from",
                    "%" PRIu64 " records or retained versions have no key, and are not restored",
                    result->staged.keyless);
     }
-    return is_damaged || result->staged.keyless > 0;
+    return is_corrupt || result->staged.keyless > 0;
 }

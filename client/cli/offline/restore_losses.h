@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Describes what a restore loses because its backups or subject keys are damaged (decision 0206).
+ * Describes what a restore loses because its backups or subject keys are corrupt (decision 0206).
  */
 #ifndef SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
 #define SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H

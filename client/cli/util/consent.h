@@ -30,9 +30,9 @@ bool losses_include(const struct losses *losses, const char *text);
 /* Succeeds if there is no loss, if @accepted is the digest of the list, or if the operator agrees
  * on the terminal. @accepted may be NULL. SR_REJECTED names the option that accepts the list. */
 int losses_get_consent(struct losses *losses, const char *accepted, struct sr_err *err);
-/* The same for a list that may still grow, before long work that a refusal would waste. It succeeds
- * with any @accepted, which may be the digest of the complete list. So losses_get_consent must
- * follow, and asks again only if the list has grown. */
+/* The same for a list that may still grow, before long work that a rejection would waste. It
+ * succeeds with any @accepted, which may be the digest of the complete list. So losses_get_consent
+ * must follow, and prompts again only if the list has grown. */
 int losses_get_early_consent(struct losses *losses, const char *accepted, struct sr_err *err);
 void losses_close(struct losses *losses);
 

@@ -164,14 +164,14 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     struct sr_subject_source source = stage->subjects;
     source.fetched = &result.keys_head;
-    source.damage = &result.keys_damage;
+    source.corruption = &result.keys_corruption;
     SR_TRY(
         sr_subject_keys_for(stage->plan, &source, stage->fetch->target, *stage->keys, &keys, err));
     struct sr_keys_point point = {result.keys_head.cluster_id, result.keys_head.index};
     struct sr_keys_point none = {0};
     /* The erasures up to that point are not repeated, but a lost page does not show them. */
-    stage->staged.keys_point = result.keys_damage.lacks_pages ? none : point;
-    stage->staged.stale_keys = result.keys_damage.is_stale ? point : none;
+    stage->staged.keys_point = result.keys_corruption.lacks_pages ? none : point;
+    stage->staged.stale_keys = result.keys_corruption.is_stale ? point : none;
     stage->staged.subject_keys = sr_buf_bytes(&keys);
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));

@@ -48,7 +48,7 @@ struct sr_stage_result {
     bool state_hash_is_verified;
     uint8_t keyed_state[32];               /* if verified: as in that manifest; safe to display */
     struct sr_subject_keys_name keys_head; /* of the subject keys that were used; zero: none */
-    struct sr_subject_keys_damage keys_damage;
+    struct sr_subject_keys_corruption keys_corruption;
 };
 
 /* Runs the restore. The directory is invalid unless this returns SR_OK. SR_KEY: the keys do not

@@ -296,9 +296,9 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
 
 /* Tries ever worse keys, as far as @allowed permits. The newest come first even if they lack pages,
  * because older ones decrypt the subjects that were erased since. */
-static int search_damaged(struct search search, const struct sr_subject_source *allowed,
-                          struct sr_subject_keys_damage *damage, struct sr_buf *ret,
-                          struct sr_err *err)
+static int search_incomplete(struct search search, const struct sr_subject_source *allowed,
+                             struct sr_subject_keys_corruption *corruption, struct sr_buf *ret,
+                             struct sr_err *err)
 {
     static const struct {
         bool is_stale, lacks_pages;
@@ -313,14 +313,15 @@ static int search_damaged(struct search search, const struct sr_subject_source *
         search.source.drops_keyless = steps[i].lacks_pages;
         int status = search_locations(&search, ret, err);
         if (!is_lost(status)) {
-            damage->is_stale = steps[i].is_stale;
-            damage->lacks_pages = steps[i].lacks_pages;
+            corruption->is_stale = steps[i].is_stale;
+            corruption->lacks_pages = steps[i].lacks_pages;
             return status;
         }
     }
-    damage->is_total = true;
-    return allowed->drops_keyless ? SR_OK
-                                  : sr_err_set(err, damage->cause.status, "%s", damage->cause.text);
+    corruption->is_total = true;
+    return allowed->drops_keyless
+               ? SR_OK
+               : sr_err_set(err, corruption->cause.status, "%s", corruption->cause.text);
 }
 
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
@@ -346,14 +347,14 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
                             .fingerprint = plan->fingerprint,
                             .keyring = keyring};
     search.source.may_be_stale = search.source.drops_keyless = false;
-    struct sr_subject_keys_damage damage = {0};
-    int status = search_locations(&search, ret, &damage.cause);
+    struct sr_subject_keys_corruption corruption = {0};
+    int status = search_locations(&search, ret, &corruption.cause);
     if (!is_lost(status)) {
-        return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", damage.cause.text);
+        return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", corruption.cause.text);
     }
-    SR_TRY(search_damaged(search, source, &damage, ret, err));
-    if (source->damage != NULL) {
-        *source->damage = damage;
+    SR_TRY(search_incomplete(search, source, &corruption, ret, err));
+    if (source->corruption != NULL) {
+        *source->corruption = corruption;
     }
     return SR_OK;
 }

@@ -15,7 +15,7 @@ struct sr_recovery_keys {
 };
 
 /* What the keys of a restore lack. Zero if they are complete, or if none are needed. */
-struct sr_subject_keys_damage {
+struct sr_subject_keys_corruption {
     bool is_stale;       /* they may be older than a manifest requires */
     bool lacks_pages;    /* some of their pages may be missing */
     bool is_total;       /* there are none at all */
@@ -38,7 +38,7 @@ struct sr_subject_source {
     bool may_be_stale;                    /* older keys are better than none */
     bool drops_keyless;                   /* skip records whose keys are lost */
     struct sr_subject_keys_name *fetched; /* receives the name of the head that is used; optional */
-    struct sr_subject_keys_damage *damage; /* set by sr_subject_keys_for; optional */
+    struct sr_subject_keys_corruption *corruption; /* set by sr_subject_keys_for; optional */
 };
 
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a restore from damaged backups or subject keys does its best, and changes nothing until the operator has
+"""Tests that a restore from corrupt backups or subject keys does its best, and changes nothing until the operator has
 accepted each loss (docs/operations/takeovers.md)."""
 
 import os

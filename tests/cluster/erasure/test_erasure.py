@@ -10,7 +10,7 @@ import signal
 from harness import messages, search
 from harness.audit import cluster as audited
 from harness.backup.restore import listing
-from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, accept_losses
+from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, accept_losses, digest_of
 from harness.cluster import wait_for
 from harness.encryption.seal import unseal, wait_sealed
 from harness.erasure.cluster import send  # noqa: F401
@@ -220,9 +220,12 @@ def test_subject_keys_follow_a_new_recovery_key(deployment):
     cluster.strongroom("backup", "create")
     cluster.close()
     assert "another --recovery-key" in restore_new_cluster(deployment, "--at", str(early)).stderr
-    assert restore_new_cluster(deployment, "--at", str(early), "--recovery-key", newer).returncode == 0
+    both = "--at", str(early), "--recovery-key", newer
+    digest_of(restore_new_cluster(deployment, *both), "no takeover key of")  # only the key of the full backup signs
+    assert restore_new_cluster(deployment, *both, "--takeover-key", newer).returncode == 0
     assert records(deployment.start()) == {b"person/1/notes": b"one"}
-    assert restore_new_cluster(deployment, "--recovery-key", newer).returncode == 0
+    again = restore_new_cluster(deployment, "--recovery-key", newer)
+    assert again.returncode == 0, again.stdout + again.stderr
     assert len(records(deployment.start())) == 2
 
 

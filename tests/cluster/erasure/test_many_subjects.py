@@ -189,4 +189,4 @@ def test_backups_outside_the_catalog_keep_their_subjects_and_never_undo_an_erasu
         path.unlink()
     for path, content in old.items():  # from a copy that has outlived them
         path.write_bytes(content)
-    assert "do not decrypt 2 records" in restore_new_cluster(deployment, "--at", str(early)).stderr
+    assert f"  2 {KEYLESS}" in restore_new_cluster(deployment, "--at", str(early)).stdout and not node.data_dir.exists()
