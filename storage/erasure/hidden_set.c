@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the set of hidden subjects as a treap (Seidel and Aragon, "Randomized search trees",
- * 1996). A change copies the path from the root. The shape of the tree differs between members, but
- * no result depends on it.
+ * Keeps the hidden subjects in a treap (base/treap.h), whose summaries have the next deadlines.
+ * struct sr_hidden_set is never defined: a set is the root of its tree.
  */
 #include "storage/erasure/hidden_set.h"
 
@@ -10,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/treap.h"
 #include "proto/limits.h"
 #include "storage/encryption/aead.h"
 
@@ -20,14 +20,6 @@ struct element {
     struct sr_hidden_subject hidden;
     atomic_uint references;
     char strings[];
-};
-
-struct sr_hidden_set {
-    atomic_uint references;
-    uint32_t priority; /* at least those of its children */
-    const struct sr_hidden_subject *hidden;
-    struct sr_hidden_set *children[2]; /* the lower prefixes, and the higher */
-    struct sr_hidden_summary summary;
 };
 
 /* ---- Elements ---- */
@@ -70,32 +62,20 @@ size_t sr_hidden_subject_cost(const struct sr_hidden_subject *hidden)
 
 /* ---- Changing ---- */
 
-struct sr_hidden_set *sr_hidden_set_ref(struct sr_hidden_set *set)
+static void element_ref(const void *hidden)
 {
-    if (set != NULL) {
-        atomic_fetch_add(&set->references, 1);
-    }
-    return set;
+    sr_hidden_subject_ref(hidden);
 }
 
-void sr_hidden_set_unref(struct sr_hidden_set *set)
+static void element_unref(const void *hidden)
 {
-    if (set != NULL && atomic_fetch_sub(&set->references, 1) == 1) {
-        sr_hidden_subject_unref(set->hidden);
-        sr_hidden_set_unref(set->children[0]);
-        sr_hidden_set_unref(set->children[1]);
-        sr_free(set);
-    }
+    sr_hidden_subject_unref(hidden);
 }
 
-/* @a may be NULL. */
 static const struct sr_hidden_subject *first_of(const struct sr_hidden_subject *a,
                                                 const struct sr_hidden_subject *b,
                                                 bool prefers_newer_clock)
 {
-    if (a == NULL) {
-        return b;
-    }
     if (a->clock_id != b->clock_id) {
         return (a->clock_id > b->clock_id) == prefers_newer_clock ? a : b;
     }
@@ -105,113 +85,71 @@ static const struct sr_hidden_subject *first_of(const struct sr_hidden_subject *
     return sr_bytes_compare(a->prefix, b->prefix) < 0 ? a : b;
 }
 
-static struct sr_hidden_set *node_new(const struct sr_hidden_subject *hidden, uint32_t priority,
-                                      struct sr_hidden_set *const children[2])
+static void summarize(const struct sr_treap *node, void *out)
 {
-    struct sr_hidden_set *node = sr_alloc(sizeof(*node));
-    atomic_init(&node->references, 1);
-    node->priority = priority;
-    node->hidden = sr_hidden_subject_ref(hidden);
-    node->summary = (struct sr_hidden_summary){1, sr_hidden_subject_cost(hidden), hidden, hidden};
+    const struct sr_hidden_subject *hidden = node->element;
+    struct sr_hidden_summary *summary = out;
+    *summary = (struct sr_hidden_summary){1, sr_hidden_subject_cost(hidden), hidden, hidden};
     for (size_t side = 0; side < 2; side++) {
-        struct sr_hidden_summary below = sr_hidden_set_summary(children[side]);
-        node->children[side] = sr_hidden_set_ref(children[side]);
-        node->summary.count += below.count;
-        node->summary.cost += below.cost;
-        node->summary.first_to_start =
-            first_of(below.first_to_start, node->summary.first_to_start, false);
-        node->summary.first_due = first_of(below.first_due, node->summary.first_due, true);
+        const struct sr_hidden_summary *below = sr_treap_summary(node->children[side]);
+        if (below != NULL) {
+            summary->count += below->count;
+            summary->cost += below->cost;
+            summary->first_to_start =
+                first_of(below->first_to_start, summary->first_to_start, false);
+            summary->first_due = first_of(below->first_due, summary->first_due, true);
+        }
     }
-    return node;
 }
 
-/* Copies @node with another @child, whose reference it takes. */
-static struct sr_hidden_set *with_child(const struct sr_hidden_set *node, size_t side,
-                                        struct sr_hidden_set *child)
+static const struct sr_treap_type tree_type = {
+    .summary_size = sizeof(struct sr_hidden_summary),
+    .ref = element_ref,
+    .unref = element_unref,
+    .summarize = summarize,
+    .random_bytes = sr_random_bytes,
+};
+
+struct sr_hidden_set *sr_hidden_set_ref(struct sr_hidden_set *set)
 {
-    struct sr_hidden_set *children[2] = {node->children[0], node->children[1]};
-    children[side] = child;
-    struct sr_hidden_set *copy = node_new(node->hidden, node->priority, children);
-    sr_hidden_set_unref(child);
-    return copy;
+    return (struct sr_hidden_set *)sr_treap_ref((struct sr_treap *)set);
 }
 
-static struct sr_hidden_set *join(struct sr_hidden_set *low, struct sr_hidden_set *high)
+void sr_hidden_set_unref(struct sr_hidden_set *set)
 {
-    if (low == NULL || high == NULL) {
-        return sr_hidden_set_ref(low != NULL ? low : high);
-    }
-    return low->priority > high->priority ? with_child(low, 1, join(low->children[1], high))
-                                          : with_child(high, 0, join(low, high->children[0]));
+    sr_treap_unref(&tree_type, (struct sr_treap *)set);
 }
 
 struct sr_hidden_set *sr_hidden_set_with(struct sr_hidden_set *set, struct sr_bytes prefix,
                                          const struct sr_hidden_subject *hidden)
 {
-    if (set == NULL) {
-        struct sr_hidden_set *const none[2] = {NULL, NULL};
-        uint32_t priority;
-        sr_random_bytes(&priority, sizeof(priority));
-        return hidden == NULL ? NULL : node_new(hidden, priority, none);
-    }
-    int order = sr_bytes_compare(prefix, set->hidden->prefix);
-    if (order == 0) {
-        return hidden == NULL ? join(set->children[0], set->children[1])
-                              : node_new(hidden, set->priority, set->children);
-    }
-    size_t side = order > 0;
-    struct sr_hidden_set *child = sr_hidden_set_with(set->children[side], prefix, hidden);
-    if (child == NULL || child->priority <= set->priority) {
-        return with_child(set, side, child);
-    }
-    struct sr_hidden_set *inner = sr_hidden_set_ref(child->children[1 - side]);
-    struct sr_hidden_set *rotated = with_child(child, 1 - side, with_child(set, side, inner));
-    sr_hidden_set_unref(child);
-    return rotated;
+    /* The tree borrows the key, and the caller's @prefix may not last. */
+    struct sr_bytes key = hidden != NULL ? hidden->prefix : prefix;
+    return (struct sr_hidden_set *)sr_treap_with(&tree_type, (struct sr_treap *)set, key, hidden);
 }
 
 /* ---- Finding ---- */
 
 struct sr_hidden_summary sr_hidden_set_summary(const struct sr_hidden_set *set)
 {
-    return set != NULL ? set->summary : (struct sr_hidden_summary){0};
-}
-
-/* Compares @key with the range of keys that begin with @prefix. */
-static int compare(struct sr_bytes key, struct sr_bytes prefix)
-{
-    key.size = key.size < prefix.size ? key.size : prefix.size;
-    return sr_bytes_compare(key, prefix);
-}
-
-static const struct sr_hidden_subject *search(const struct sr_hidden_set *set, struct sr_bytes key,
-                                              bool skips_own)
-{
-    const struct sr_hidden_subject *found = NULL;
-    while (set != NULL) {
-        int order = compare(key, set->hidden->prefix);
-        bool is_later = order > 0 || (order == 0 && skips_own);
-        found = is_later ? found : set->hidden;
-        set = set->children[is_later];
-    }
-    return found;
+    const struct sr_hidden_summary *summary = sr_treap_summary((const struct sr_treap *)set);
+    return summary != NULL ? *summary : (struct sr_hidden_summary){0};
 }
 
 const struct sr_hidden_subject *sr_hidden_set_find(const struct sr_hidden_set *set,
                                                    struct sr_bytes key)
 {
-    const struct sr_hidden_subject *next = search(set, key, false);
-    return next != NULL && compare(key, next->prefix) == 0 ? next : NULL;
+    return sr_treap_find_prefix((const struct sr_treap *)set, key);
 }
 
 const struct sr_hidden_subject *sr_hidden_set_seek(const struct sr_hidden_set *set,
                                                    struct sr_bytes key)
 {
-    return search(set, key, false);
+    return sr_treap_seek_prefix((const struct sr_treap *)set, key);
 }
 
 const struct sr_hidden_subject *sr_hidden_set_after(const struct sr_hidden_set *set,
                                                     struct sr_bytes key)
 {
-    return search(set, key, true);
+    return sr_treap_after((const struct sr_treap *)set, key);
 }

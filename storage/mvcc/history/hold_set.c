@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the set of legal holds as a treap (Seidel and Aragon, "Randomized search trees",
- * 1996). A change copies the path from the root, and shares all other nodes. The shape of the tree
- * differs between members, but no result depends on it.
+ * Keeps the legal holds in a treap (base/treap.h), whose summaries have their digest and guide the
+ * searches by revision. struct sr_hold_set is never defined: a set is the root of its tree.
  */
 #include "storage/mvcc/history/hold_set.h"
 
@@ -11,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/treap.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/subject.h"
@@ -18,20 +18,15 @@
 #include "storage/encryption/curves.h"
 
 struct element {
-    Strongroom__V1__LegalHold hold;
+    Strongroom__V1__LegalHold hold; /* first, so that a pointer to an element is one to its hold */
     atomic_uint references;
     size_t cost;
     uint64_t digest;
     char strings[];
 };
 
-struct sr_hold_set {
-    atomic_uint references;
-    uint32_t priority; /* at least those of its children */
-    struct element *element;
-    struct sr_hold_set *children[2]; /* the lower subjects, and the higher */
-    /* Of this node and all below it. */
-    struct sr_hold_summary summary;
+struct subtree_summary {
+    struct sr_hold_summary totals;
     int64_t revision_max;
     uint64_t time_ms_min;
 };
@@ -75,209 +70,164 @@ static struct element *element_new(const Strongroom__V1__LegalHold *from)
     return element;
 }
 
-static struct sr_bytes subject_of(const struct sr_hold_set *node)
+static void element_ref(const void *arg)
 {
-    return sr_bytes_from(node->element->hold.subject);
+    struct element *element = sr_unconst(arg);
+    atomic_fetch_add(&element->references, 1);
+}
+
+static void element_unref(const void *arg)
+{
+    struct element *element = sr_unconst(arg);
+    if (atomic_fetch_sub(&element->references, 1) == 1) {
+        sr_free(element);
+    }
 }
 
 /* ---- Changing ---- */
 
+static void summarize_child(struct subtree_summary *summary, const struct subtree_summary *child)
+{
+    summary->totals.count += child->totals.count;
+    summary->totals.cost += child->totals.cost;
+    summary->totals.digest ^= child->totals.digest;
+    if (child->revision_max > summary->revision_max) {
+        summary->revision_max = child->revision_max;
+    }
+    if (child->time_ms_min < summary->time_ms_min) {
+        summary->time_ms_min = child->time_ms_min;
+    }
+}
+
+static void summarize(const struct sr_treap *node, void *out)
+{
+    const struct element *element = node->element;
+    struct subtree_summary *summary = out;
+    summary->totals = (struct sr_hold_summary){1, element->cost, element->digest};
+    summary->revision_max = element->hold.revision;
+    summary->time_ms_min = element->hold.time_ms;
+    for (size_t side = 0; side < 2; side++) {
+        if (node->children[side] != NULL) {
+            summarize_child(summary, sr_treap_summary(node->children[side]));
+        }
+    }
+}
+
+static const struct sr_treap_type tree_type = {
+    .summary_size = sizeof(struct subtree_summary),
+    .ref = element_ref,
+    .unref = element_unref,
+    .summarize = summarize,
+    .random_bytes = sr_random_bytes,
+};
+
 struct sr_hold_set *sr_hold_set_ref(struct sr_hold_set *set)
 {
-    if (set != NULL) {
-        atomic_fetch_add(&set->references, 1);
-    }
-    return set;
+    return (struct sr_hold_set *)sr_treap_ref((struct sr_treap *)set);
 }
 
 void sr_hold_set_unref(struct sr_hold_set *set)
 {
-    if (set != NULL && atomic_fetch_sub(&set->references, 1) == 1) {
-        if (atomic_fetch_sub(&set->element->references, 1) == 1) {
-            sr_free(set->element);
-        }
-        sr_hold_set_unref(set->children[0]);
-        sr_hold_set_unref(set->children[1]);
-        sr_free(set);
-    }
+    sr_treap_unref(&tree_type, (struct sr_treap *)set);
 }
 
-static void summarize_child(struct sr_hold_set *node, const struct sr_hold_set *child)
+/* @element is NULL to remove the hold on @subject. */
+static void replace(struct sr_hold_set **set, struct sr_bytes subject,
+                    const struct element *element)
 {
-    node->summary.count += child->summary.count;
-    node->summary.cost += child->summary.cost;
-    node->summary.digest ^= child->summary.digest;
-    if (child->revision_max > node->revision_max) {
-        node->revision_max = child->revision_max;
-    }
-    if (child->time_ms_min < node->time_ms_min) {
-        node->time_ms_min = child->time_ms_min;
-    }
-}
-
-static struct sr_hold_set *node_new(struct element *element, uint32_t priority,
-                                    struct sr_hold_set *const children[2])
-{
-    struct sr_hold_set *node = sr_alloc(sizeof(*node));
-    atomic_init(&node->references, 1);
-    atomic_fetch_add(&element->references, 1);
-    node->priority = priority;
-    node->element = element;
-    node->summary = (struct sr_hold_summary){1, element->cost, element->digest};
-    node->revision_max = element->hold.revision;
-    node->time_ms_min = element->hold.time_ms;
-    for (size_t side = 0; side < 2; side++) {
-        node->children[side] = sr_hold_set_ref(children[side]);
-        if (children[side] != NULL) {
-            summarize_child(node, children[side]);
-        }
-    }
-    return node;
-}
-
-/* Copies @node with another @child, whose reference it takes. */
-static struct sr_hold_set *with_child(const struct sr_hold_set *node, size_t side,
-                                      struct sr_hold_set *child)
-{
-    struct sr_hold_set *children[2] = {node->children[0], node->children[1]};
-    children[side] = child;
-    struct sr_hold_set *copy = node_new(node->element, node->priority, children);
-    sr_hold_set_unref(child);
-    return copy;
-}
-
-static struct sr_hold_set *join(struct sr_hold_set *low, struct sr_hold_set *high)
-{
-    if (low == NULL || high == NULL) {
-        return sr_hold_set_ref(low != NULL ? low : high);
-    }
-    return low->priority > high->priority ? with_child(low, 1, join(low->children[1], high))
-                                          : with_child(high, 0, join(low, high->children[0]));
-}
-
-/* Returns a set like @set, in which @subject has @element, or nothing if that is NULL. */
-static struct sr_hold_set *with_element(struct sr_hold_set *set, struct sr_bytes subject,
-                                        struct element *element)
-{
-    if (set == NULL) {
-        struct sr_hold_set *const none[2] = {NULL, NULL};
-        uint32_t priority;
-        sr_random_bytes(&priority, sizeof(priority));
-        return element == NULL ? NULL : node_new(element, priority, none);
-    }
-    int order = sr_bytes_compare(subject, subject_of(set));
-    if (order == 0) {
-        return element == NULL ? join(set->children[0], set->children[1])
-                               : node_new(element, set->priority, set->children);
-    }
-    size_t side = order > 0;
-    struct sr_hold_set *child = with_element(set->children[side], subject, element);
-    if (child == NULL || child->priority <= set->priority) {
-        return with_child(set, side, child);
-    }
-    struct sr_hold_set *inner = sr_hold_set_ref(child->children[1 - side]);
-    struct sr_hold_set *rotated = with_child(child, 1 - side, with_child(set, side, inner));
-    sr_hold_set_unref(child);
-    return rotated;
+    struct sr_treap *before = (struct sr_treap *)*set;
+    *set = (struct sr_hold_set *)sr_treap_with(&tree_type, before, subject, element);
+    sr_treap_unref(&tree_type, before);
 }
 
 void sr_hold_set_put(struct sr_hold_set **set, const Strongroom__V1__LegalHold *hold)
 {
-    SR_AUTO_PTR(sr_hold_set_unref) struct sr_hold_set *before = *set;
-    *set = with_element(before, sr_bytes_from(hold->subject), element_new(hold));
+    const struct element *element = element_new(hold);
+    replace(set, sr_bytes_from(element->hold.subject), element);
 }
 
 void sr_hold_set_remove(struct sr_hold_set **set, struct sr_bytes subject)
 {
-    SR_AUTO_PTR(sr_hold_set_unref) struct sr_hold_set *before = *set;
-    *set = with_element(before, subject, NULL);
+    replace(set, subject, NULL);
 }
 
 /* ---- Finding ---- */
 
-struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set)
+static const struct sr_treap *tree_of(const struct sr_hold_set *set)
 {
-    return set != NULL ? set->summary : (struct sr_hold_summary){0};
+    return (const struct sr_treap *)set;
 }
 
-static const struct sr_hold_set *find_node(const struct sr_hold_set *set, struct sr_bytes subject)
+static const struct sr_hold_set *child_of(const struct sr_hold_set *set, size_t side)
 {
-    int order = 0;
-    while (set != NULL && (order = sr_bytes_compare(subject, subject_of(set))) != 0) {
-        set = set->children[order > 0];
-    }
-    return set;
+    return (const struct sr_hold_set *)tree_of(set)->children[side];
+}
+
+struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set)
+{
+    const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
+    return summary != NULL ? summary->totals : (struct sr_hold_summary){0};
 }
 
 const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
                                                  struct sr_bytes subject)
 {
-    const struct sr_hold_set *node = find_node(set, subject);
-    return node != NULL ? &node->element->hold : NULL;
+    const struct sr_treap *node = sr_treap_node(tree_of(set), subject);
+    return node != NULL ? node->element : NULL;
 }
 
-/* No subject is a prefix of another, so a match is on the path to @key. */
 const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struct sr_bytes key)
 {
-    while (set != NULL) {
-        struct sr_bytes subject = subject_of(set);
-        struct sr_bytes start = {key.data, key.size < subject.size ? key.size : subject.size};
-        int order = sr_bytes_compare(start, subject);
-        if (order == 0) {
-            return &set->element->hold;
-        }
-        set = set->children[order > 0];
-    }
-    return NULL;
+    return sr_treap_find_prefix(tree_of(set), key);
 }
 
 const Strongroom__V1__LegalHold *sr_hold_set_after(const struct sr_hold_set *set,
                                                    struct sr_bytes key)
 {
-    const Strongroom__V1__LegalHold *found = NULL;
-    while (set != NULL) {
-        bool is_later = sr_bytes_compare(key, subject_of(set)) >= 0;
-        found = is_later ? found : &set->element->hold;
-        set = set->children[is_later];
-    }
-    return found;
+    return sr_treap_after(tree_of(set), key);
 }
 
 void sr_hold_set_subtract(const struct sr_hold_set *set, const struct sr_hold_set *other,
                           void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold),
                           void *arg)
 {
-    const struct sr_hold_set *match = set != NULL ? find_node(other, subject_of(set)) : NULL;
-    if (match == set) { /* both have this subtree, or it is empty */
+    const struct sr_treap *node = tree_of(set);
+    const struct sr_treap *match = node != NULL ? sr_treap_node(tree_of(other), node->key) : NULL;
+    if (match == node) { /* both have this subtree, or it is empty */
         return;
     }
-    sr_hold_set_subtract(set->children[0], other, visit, arg);
-    if (match == NULL || match->element->digest != set->element->digest) {
-        visit(arg, &set->element->hold);
+    const struct element *element = node->element;
+    const struct element *other_element = match != NULL ? match->element : NULL;
+    sr_hold_set_subtract(child_of(set, 0), other, visit, arg);
+    if (other_element == NULL || other_element->digest != element->digest) {
+        visit(arg, &element->hold);
     }
-    sr_hold_set_subtract(set->children[1], other, visit, arg);
+    sr_hold_set_subtract(child_of(set, 1), other, visit, arg);
 }
 
 int64_t sr_hold_set_latest_by(const struct sr_hold_set *set, uint64_t time_ms, int64_t revision)
 {
-    if (set == NULL || set->revision_max <= revision || set->time_ms_min > time_ms) {
+    const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
+    if (summary == NULL || summary->revision_max <= revision || summary->time_ms_min > time_ms) {
         return revision;
     }
-    const Strongroom__V1__LegalHold *hold = &set->element->hold;
+    const Strongroom__V1__LegalHold *hold = tree_of(set)->element;
     if (hold->time_ms <= time_ms && hold->revision > revision) {
         revision = hold->revision;
     }
-    revision = sr_hold_set_latest_by(set->children[1], time_ms, revision);
-    return sr_hold_set_latest_by(set->children[0], time_ms, revision);
+    revision = sr_hold_set_latest_by(child_of(set, 1), time_ms, revision);
+    return sr_hold_set_latest_by(child_of(set, 0), time_ms, revision);
 }
 
 bool sr_hold_set_overlaps(const struct sr_hold_set *set, struct sr_bytes keys, int64_t revision)
 {
-    if (set == NULL || set->revision_max <= revision) {
+    const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
+    if (summary == NULL || summary->revision_max <= revision) {
         return false;
     }
-    return (set->element->hold.revision > revision &&
-            sr_key_patterns_overlap(keys, subject_of(set))) ||
-           sr_hold_set_overlaps(set->children[0], keys, revision) ||
-           sr_hold_set_overlaps(set->children[1], keys, revision);
+    const Strongroom__V1__LegalHold *hold = tree_of(set)->element;
+    return (hold->revision > revision &&
+            sr_key_patterns_overlap(keys, sr_bytes_from(hold->subject))) ||
+           sr_hold_set_overlaps(child_of(set, 0), keys, revision) ||
+           sr_hold_set_overlaps(child_of(set, 1), keys, revision);
 }
