@@ -104,6 +104,17 @@ const struct sr_treap *sr_treap_node(const struct sr_treap *tree, struct sr_byte
     return tree;
 }
 
+const void *sr_treap_up_to(const struct sr_treap *tree, struct sr_bytes key)
+{
+    const void *found = NULL;
+    while (tree != NULL) {
+        bool is_later = sr_bytes_compare(key, tree->key) >= 0;
+        found = is_later ? tree->element : found;
+        tree = tree->children[is_later];
+    }
+    return found;
+}
+
 const void *sr_treap_after(const struct sr_treap *tree, struct sr_bytes key)
 {
     const void *found = NULL;

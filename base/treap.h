@@ -52,6 +52,8 @@ static inline const void *sr_treap_summary(const struct sr_treap *tree)
 
 /* Returns the node that has exactly @key. */
 const struct sr_treap *sr_treap_node(const struct sr_treap *tree, struct sr_bytes key);
+/* Returns the last element whose key does not sort after @key. */
+const void *sr_treap_up_to(const struct sr_treap *tree, struct sr_bytes key);
 /* Returns the first element whose key sorts after @key. */
 const void *sr_treap_after(const struct sr_treap *tree, struct sr_bytes key);
 

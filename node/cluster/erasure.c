@@ -194,7 +194,7 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
         changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
         /* A restore takes the holds and the hidden subjects from different times. */
-        if (sr_hold_of(retention.holds, due[count]->prefix) != NULL) {
+        if (sr_hold_set_protects(retention.holds, due[count]->prefix)) {
             requests[count].reason = held;
             changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
         }

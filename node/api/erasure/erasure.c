@@ -299,7 +299,7 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
     uint32_t epoch = info.erased;
     ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
-    ret->held = sr_hold_of(retention.holds, name) != NULL;
+    ret->held = sr_hold_set_protects(retention.holds, name);
     bool is_pending = sr_erasure_is_pending(state, epoch);
     ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING

@@ -29,6 +29,7 @@ struct subtree_summary {
     struct sr_hold_summary totals;
     int64_t revision_max;
     uint64_t time_ms_min;
+    size_t subject_size_min;
 };
 
 /* ---- Elements ---- */
@@ -97,6 +98,9 @@ static void summarize_child(struct subtree_summary *summary, const struct subtre
     if (child->time_ms_min < summary->time_ms_min) {
         summary->time_ms_min = child->time_ms_min;
     }
+    if (child->subject_size_min < summary->subject_size_min) {
+        summary->subject_size_min = child->subject_size_min;
+    }
 }
 
 static void summarize(const struct sr_treap *node, void *out)
@@ -106,6 +110,7 @@ static void summarize(const struct sr_treap *node, void *out)
     summary->totals = (struct sr_hold_summary){1, element->cost, element->digest};
     summary->revision_max = element->hold.revision;
     summary->time_ms_min = element->hold.time_ms;
+    summary->subject_size_min = element->hold.subject.len;
     for (size_t side = 0; side < 2; side++) {
         if (node->children[side] != NULL) {
             summarize_child(summary, sr_treap_summary(node->children[side]));
@@ -176,9 +181,39 @@ const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
     return node != NULL ? node->element : NULL;
 }
 
+static size_t common_size(struct sr_bytes a, struct sr_bytes b)
+{
+    size_t size = 0;
+    while (size < a.size && size < b.size && a.data[size] == b.data[size]) {
+        size++;
+    }
+    return size;
+}
+
+/* If holds are nested, the outer one need not be on the path to @key. One descent would then find
+ * it on some members only. But each subject that is a prefix of @key is also a prefix of the last
+ * subject up to @key, so the search continues with what those two have in common. */
 const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struct sr_bytes key)
 {
-    return sr_treap_find_prefix(tree_of(set), key);
+    const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
+    while (summary != NULL && key.size >= summary->subject_size_min) {
+        const Strongroom__V1__LegalHold *hold = sr_treap_up_to(tree_of(set), key);
+        if (hold == NULL) {
+            return NULL;
+        }
+        key.size = common_size(key, sr_bytes_from(hold->subject));
+        if (key.size == hold->subject.len) {
+            return hold;
+        }
+    }
+    return NULL;
+}
+
+bool sr_hold_set_protects(const struct sr_hold_set *set, struct sr_bytes subject)
+{
+    const Strongroom__V1__LegalHold *next = sr_hold_set_after(set, subject);
+    return sr_hold_of(set, subject) != NULL ||
+           (next != NULL && common_size(subject, sr_bytes_from(next->subject)) == subject.size);
 }
 
 const Strongroom__V1__LegalHold *sr_hold_set_after(const struct sr_hold_set *set,

@@ -3,6 +3,9 @@
  * Orders the legal holds by their subjects (decision 0207). On disk, a hold is only its control
  * row; a set is the index of those rows in memory (hold_rows.h).
  *
+ * One subject can be a prefix of another: two histories can add subject patterns that overlap, and
+ * a takeover keeps the holds of both.
+ *
  * Sets are immutable and reference-counted, so any thread may use them. NULL is the empty set. An
  * operation takes logarithmic time, unless noted otherwise. A hold that a function returns is
  * valid as long as its set.
@@ -39,8 +42,11 @@ struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set);
 /* Returns the hold on exactly @subject, or NULL. */
 const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
                                                  struct sr_bytes subject);
-/* Returns the hold on the subject of @key, or NULL. */
+/* Returns the hold with the longest subject that is a prefix of @key, or NULL. This takes at most
+ * one search for each byte of @key, and only one if all subjects have the same size. */
 const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struct sr_bytes key);
+/* Whether a hold covers any key that begins with @subject, which then must not be erased. */
+bool sr_hold_set_protects(const struct sr_hold_set *set, struct sr_bytes subject);
 /* Returns the first hold whose subject sorts after @key, or NULL. */
 const Strongroom__V1__LegalHold *sr_hold_set_after(const struct sr_hold_set *set,
                                                    struct sr_bytes key);

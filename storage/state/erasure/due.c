@@ -124,7 +124,7 @@ static uint64_t deadline_of(const struct page *page, struct sr_bytes subject)
             period_ms = rule->period_ms;
         }
     }
-    return is_covered && period_ms < page->now_ms && sr_hold_of(retention.holds, subject) == NULL
+    return is_covered && period_ms < page->now_ms && !sr_hold_set_protects(retention.holds, subject)
                ? page->now_ms - period_ms
                : 0;
 }

@@ -344,7 +344,7 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     const struct sr_hidden_subject *hidden = step->hidden;
     SR_AUTO(sr_retention_close)
     struct sr_retention retention = sr_view_retention(step->change.view);
-    bool is_held = sr_hold_of(retention.holds, step->keys.begin) != NULL;
+    bool is_held = sr_hold_set_protects(retention.holds, step->keys.begin);
     if (is_held && kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         step->error = SR_API_SUBJECT_HELD;
     } else if (hidden == NULL && step->command->unchanged_since > 0) {

@@ -60,7 +60,7 @@ int sr_hold_place(struct sr_hold_step *step, const Strongroom__Command *command,
     hold->reason = command->policy->hold->reason;
     hold->requester = requester;
     struct sr_bytes subject = sr_bytes_from(hold->subject);
-    const Strongroom__V1__LegalHold *earlier = sr_hold_of(step->edit.holds, subject);
+    const Strongroom__V1__LegalHold *earlier = sr_hold_set_get(step->edit.holds, subject);
     hold->time_ms = earlier != NULL ? earlier->time_ms : command->wall_ms;
     hold->erased_epoch = sr_subject_info_of(step->change->store->subjects, subject).erased;
     *step->error = check_request(subject, hold->reason);

@@ -15,9 +15,10 @@
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
-#define POLICY    "erasure.subjects[0]=p/*/ erasure.grace_period=0"
-#define HOLDS     100000
-#define RETENTION SR_AUTO(sr_retention_close) struct sr_retention
+#define POLICY        "erasure.subjects[0]=p/*/ erasure.grace_period=0"
+#define NESTED_POLICY "erasure.subjects[0]=p/*/m/*/ erasure.grace_period=0"
+#define HOLDS         100000
+#define RETENTION     SR_AUTO(sr_retention_close) struct sr_retention
 
 static struct fixture source;
 static struct fixture target; /* each test creates its store */
@@ -203,6 +204,52 @@ static void an_installed_hold_covers_the_history_of_its_new_store(void **state)
     assert_int_equal(install_rows(&target), 0); /* its revision does not make the row another */
 }
 
+/* Two histories can add subject patterns that overlap, and a takeover keeps the holds of both. The
+ * shape of the tree is random, so a search that depends on it fails for some of these subjects. */
+static void a_hold_within_another_hides_neither(void **state)
+{
+    (void)state;
+    enum { SUBJECTS = 64 };
+    fixture_open(&target);
+    applied(&target, policy_init(NESTED_POLICY));
+    for (size_t i = 0; i < SUBJECTS; i++) {
+        applied(&source, place_hold(name_of_number(i, "")));
+        applied(&target, place_hold(name_of_number(i, "m/1/")));
+        commands_reset();
+    }
+    assert_int_equal(install_rows(&target), SUBJECTS);
+    RETENTION retention = sr_store_retention(target.store);
+    static const char *const keys_and_subjects[][2] = {
+        {"", ""}, {"a", ""}, {"m/1/", "m/1/"}, {"m/1/a", "m/1/"}, {"m/2/a", ""}, {"z", ""}};
+    for (size_t i = 0; i < SUBJECTS; i++) {
+        for (size_t k = 0; k < sizeof(keys_and_subjects) / sizeof(keys_and_subjects[0]); k++) {
+            const Strongroom__V1__LegalHold *hold = sr_hold_of(
+                retention.holds, sr_bytes_of(name_of_number(i, keys_and_subjects[k][0])));
+            assert_non_null(hold);
+            assert_true(sr_bytes_equal(sr_bytes_from(hold->subject),
+                                       sr_bytes_of(name_of_number(i, keys_and_subjects[k][1]))));
+        }
+    }
+    assert_null(sr_hold_of(retention.holds, sr_bytes_of(name_of_number(SUBJECTS, "a"))));
+}
+
+static void a_subject_with_a_hold_within_it_is_not_erased(void **state)
+{
+    (void)state;
+    assert_int_equal(teardown(&(void *){&source}), 0);
+    fixture_init(&source);
+    fixture_open(&source);
+    applied(&source, policy_init(NESTED_POLICY));
+    applied(&source, place_hold("p/1/m/1/"));
+    fixture_open(&target);
+    applied(&target, policy_init(POLICY));
+    applied(&target, encrypted(&target, put_text("p/1/m/1/a", "v")));
+    applied(&target, encrypted(&target, put_text("p/0/m/1/a", "v")));
+    assert_int_equal(install_rows(&target), 1);
+    apply_fails(&target, erase("p/1/"), SR_API_SUBJECT_HELD);
+    applied(&target, erase("p/0/"));
+}
+
 static void a_restore_within_a_backup_extends_its_holds_to_the_point(void **state)
 {
     (void)state;
@@ -257,6 +304,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_installed_hold_covers_the_history_of_its_new_store),
+        TEST(a_hold_within_another_hides_neither),
+        TEST(a_subject_with_a_hold_within_it_is_not_erased),
         TEST(a_restore_within_a_backup_extends_its_holds_to_the_point),
         TEST(a_store_that_has_lost_a_hold_does_not_open),
         TEST(holds_are_bounded),
