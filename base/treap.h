@@ -30,7 +30,7 @@ struct sr_treap_type {
     void (*unref)(const void *element);
     /* Sets @summary from the element of the new @node, and the summaries of its children. */
     void (*summarize)(const struct sr_treap *node, void *summary);
-    /* Fills @out with bytes that whoever chooses the keys cannot predict. They balance the tree. */
+    /* Fills @out with bytes that a client cannot predict. They balance the tree. */
     void (*random_bytes)(void *out, size_t size);
 };
 
