@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "client/cli/access/witness.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/progress.h"
 #include "proto/index.pb-c.h"
@@ -105,7 +106,7 @@ static int create(struct command_context *ctx)
     }
     output_result(index_json(index), "%s: %s, %" PRIu64 " records, %" PRIu64 " skipped\n",
                   index->name, state_name(index), index->records, index->skipped);
-    return EXIT_DONE;
+    return witness_await(&ctx->remote);
 }
 
 static int drop(struct command_context *ctx)
@@ -121,13 +122,13 @@ static int drop(struct command_context *ctx)
                       "pending: %s is dropped after the grace period, or when a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       request.name, response->pending_id);
-        return EXIT_DONE;
+        return witness_await(&ctx->remote);
     }
     const Strongroom__V1__IndexStatus *index = wait_while(ctx, STATE(DROPPING));
     const char *state = index != NULL ? state_name(index) : "dropped";
     output_result(json_pack("{ss ss}", "name", request.name, "state", state), "%s: %s\n",
                   request.name, state);
-    return EXIT_DONE;
+    return witness_await(&ctx->remote);
 }
 
 static int list(struct command_context *ctx)
@@ -160,7 +161,8 @@ static int list(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-#define NO_WAIT_OPTION OPTION("--no-wait", "return at once; `index list` shows the progress")
+#define NO_WAIT_OPTION                                                                             \
+    OPTION("--no-wait", "wait only for the witnesses; `index list` shows the progress")
 
 const struct command index_commands[] = {
     GROUP("index", "index a field of JSON records",

@@ -89,8 +89,8 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
     hide(cluster, 4)
     stop_standbys(site)
 
-    unwitnessed(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver")
-    run(cluster, "index create ward --keys person/*/notes --field ward")
+    unwitnessed(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
+                "index create ward --keys person/*/notes --field ward")
     hide(cluster, 1, "--wait 0")
     erase(cluster, 2)
     back_up_changes(cluster)
