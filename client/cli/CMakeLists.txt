@@ -1,13 +1,13 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
-    access/merge.c access/merge_changes.c access/witness.c
+    access/merge.c access/merge_changes.c access/merge_signers.c access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/operations.c
     audit/report.c audit/report_access.c audit/report_audit.c
     audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
     auth/auth.c auth/role.c auth/user.c
-    backup/backup.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c backup/source.c
-    backup/verify.c
+    backup/backup.c backup/discard_losses.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c
+    backup/source.c backup/verify.c
     cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
     cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
     cluster/promote_losses.c cluster/survey.c cluster/switchover.c

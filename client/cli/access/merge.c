@@ -7,19 +7,23 @@
  *
  * 1. Wait until the target has all of the running cluster's control rows, and read them there.
  * 2. Read the rows of each remainder, and translate the newer ones into calls (merge_changes.h).
- * 3. Print the changes, and get the operator's consent to exactly that list.
+ * 3. Print the changes and each unverified signer (merge_signers.h), and get the operator's consent
+ * to exactly that list.
  * 4. Make the calls, record the merge, request the erasures, and wait for the witnesses.
  *
  * The merge is recorded only after every hold is placed, because that lets erasures continue. The
  * remainder is read until it is discarded, so the command can be repeated after any failure.
  */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/rfc3339.h"
 #include "client/cli/access/merge_changes.h"
+#include "client/cli/access/merge_signers.h"
 #include "client/cli/access/witness.h"
 #include "client/cli/backup/source.h"
+#include "client/cli/policy/policy.h"
 #include "client/cli/util/consent.h"
 #include "client/cli/util/progress.h"
 #include "proto/auth.pb-c.h"
@@ -41,6 +45,7 @@ struct merge {
     struct remainder {
         uint64_t cluster_id;
         struct sr_fetched_backups fetched;
+        bool is_verified; /* its signer is known */
     } remainders[SR_SUPERSEDED_MAX];
     size_t remainder_count;
     struct sr_buf own_rows, other_rows;
@@ -151,13 +156,40 @@ static json_t *cluster_json(const char *type, uint64_t cluster_id)
                      json_sprintf("%016" PRIx64, cluster_id));
 }
 
+/* Tries each known signer, and then any. Returns a status, and prints nothing. */
+static int fetch_remainder(struct merge *merge, const struct sr_policy *policy,
+                           struct remainder *remainder, struct sr_err *err)
+{
+    struct merge_trust trust = {
+        .status = merge->status, .policy = policy, .key = merge->key, .target = merge->backups};
+    SR_AUTO(sr_buf_close) struct sr_buf signers = {0};
+    SR_TRY(merge_list_signers(&trust, remainder->cluster_id, &signers, err));
+    for (size_t at = 0; at < signers.size; at += SR_SIGNING_BYTES) {
+        int status = fetch_rows(merge, remainder->cluster_id, signers.data + at, &merge->other_rows,
+                                &remainder->fetched, err);
+        if (status != SR_REJECTED) {
+            /* A fetch does not report the signer of forged backups that claim the log index 0. */
+            remainder->is_verified = status == SR_OK && remainder->fetched.index > 0;
+            return status;
+        }
+    }
+    return fetch_rows(merge, remainder->cluster_id, NULL, &merge->other_rows, &remainder->fetched,
+                      err);
+}
+
 static int read_remainders(struct merge *merge)
 {
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    const Strongroom__V1__PolicyGetResponse *response =
+        policy_fetch(merge->remote, false, &merge->ctx->err);
+    if (response == NULL || sr_policy_unpack(response->state->settings, response->state->n_settings,
+                                             &policy, &merge->ctx->err) != SR_OK) {
+        return sr_remote_fail(merge->remote, &merge->ctx->err);
+    }
     for (size_t i = 0; i < merge->remainder_count; i++) {
         struct remainder *remainder = &merge->remainders[i];
         struct sr_err err = {0};
-        if (fetch_rows(merge, remainder->cluster_id, NULL, &merge->other_rows, &remainder->fetched,
-                       &err) != SR_OK) {
+        if (fetch_remainder(merge, &policy, remainder, &err) != SR_OK) {
             return output_failure(merge->ctx->command, EXIT_FAILED,
                                   "try another recovery key, or give up these backups with "
                                   "`strongroom backup discard`",
@@ -166,6 +198,7 @@ static int read_remainders(struct merge *merge)
         }
         json_t *json = cluster_json("source", remainder->cluster_id);
         sr_json_set_text(json, "signed_by", remainder->fetched.fingerprint);
+        json_object_set_new(json, "verified", json_boolean(remainder->is_verified));
         output_result(json, "Read the backups of cluster %016" PRIx64 ", signed by %s.\n",
                       remainder->cluster_id, remainder->fetched.fingerprint);
     }
@@ -243,6 +276,24 @@ static void print_change(const struct merge_change *change)
                   time);
 }
 
+/* This needs consent even without changes, because recording the merge lets erasures continue. */
+static void add_unverified_signer(const struct remainder *remainder, struct losses *list)
+{
+    char text[SR_ERR_TEXT_MAX];
+    (void)snprintf(text, sizeof(text),
+                   "the signer of cluster %016" PRIx64 " cannot be verified: %s",
+                   remainder->cluster_id, remainder->fetched.fingerprint);
+    losses_add_unprinted(list, text);
+    json_t *json = cluster_json("unverified", remainder->cluster_id);
+    sr_json_set_text(json, "text", text);
+    output_result(json, "  %-12s %s\n", "UNVERIFIED", text);
+    (void)fflush(stdout); /* the list precedes the warning */
+    output_warning("ANYONE WHO CAN WRITE TO THE TARGET COULD HAVE FORGED THE BACKUPS OF CLUSTER "
+                   "%016" PRIx64 ". Accept them only if that cluster has reported the fingerprint "
+                   "%s. Otherwise, use `strongroom backup discard`",
+                   remainder->cluster_id, remainder->fetched.fingerprint);
+}
+
 static int get_consent(struct merge *merge)
 {
     static const struct consent_wording wording = {
@@ -258,6 +309,11 @@ static int get_consent(struct merge *merge)
             if (change->phase == phase && phase != MERGE_LIST_ONLY) {
                 losses_add_unprinted(&list, text_of_change(change));
             }
+        }
+    }
+    for (size_t i = 0; i < merge->remainder_count; i++) {
+        if (!merge->remainders[i].is_verified) {
+            add_unverified_signer(&merge->remainders[i], &list);
         }
     }
     if (losses_get_consent_as(&list, &wording, option_text(merge->ctx, "--accept", NULL), &err) !=
@@ -418,13 +474,15 @@ static const struct command_option merge_options[] = {
     {0}};
 
 const struct command access_merge_commands[] = {
-    COMMAND("access merge", "", merge_access,
-            "carry over the changes of access that a takeover has missed",
-            "Reads the backups of superseded clusters at a target, and repeats their later legal "
-            "holds, erasures, policy, and removals of access in the running cluster. A changed "
-            "password is replaced with a random one. Other changes, such as new users, are only "
-            "listed.\n"
-            "Erasures wait until this command or `strongroom backup discard` has run. It is safe "
-            "to repeat.",
-            merge_options, s3_options, REMOTE_OPTIONS),
+    COMMAND(
+        "access merge", "", merge_access,
+        "carry over the changes of access that a takeover has missed",
+        "Reads the backups of superseded clusters at a target, and repeats their later legal "
+        "holds, erasures, policy, and removals of access in the running cluster. A changed "
+        "password is replaced with a random one. Other changes, such as new users, are only "
+        "listed. If the signer of the backups cannot be verified, the command reports that, and "
+        "needs your consent even without changes.\n"
+        "Erasures wait until this command or `strongroom backup discard` has run. It is safe "
+        "to repeat.",
+        merge_options, s3_options, REMOTE_OPTIONS),
     {0}};

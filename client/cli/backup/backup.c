@@ -14,8 +14,11 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "client/cli/access/witness.h"
+#include "client/cli/backup/discard_losses.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/remote.h"
+#include "client/cli/util/consent.h"
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "storage/state/backup/backups.h"
@@ -156,6 +159,10 @@ static int discard_remainder(struct command_context *ctx)
     if (!text_to_id(ctx->args[0], &id) || id == 0) {
         return command_usage(ctx, "%s: must be up to 16 hexadecimal digits", ctx->args[0]);
     }
+    int code = discard_get_consent(ctx, (uint64_t)id);
+    if (code != EXIT_DONE) {
+        return code;
+    }
     Strongroom__V1__BackupDiscardRequest request = STRONGROOM__V1__BACKUP_DISCARD_REQUEST__INIT;
     request.cluster_id = (uint64_t)id;
     const Strongroom__V1__PolicyChangeResponse *response =
@@ -171,7 +178,7 @@ static int discard_remainder(struct command_context *ctx)
                       "`strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
     }
-    return EXIT_DONE;
+    return witness_await(&ctx->remote);
 }
 
 /* ---- list, status, remove-target ---- */
@@ -232,8 +239,9 @@ const struct command backup_commands[] = {
             "complete. Subjects that this cluster lacks then become unreadable. Its backups expire "
             "like this cluster's own.\n"
             "First run `strongroom access merge`, and copy the records that you need from a "
-            "rehearsal.",
-            REMOTE_OPTIONS),
+            "rehearsal. If subjects with a legal hold have no records in this cluster, the command "
+            "lists them, and needs your consent.",
+            OPTIONS(ACCEPT_OPTION), REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",
             "Removes a target from the catalog, which holds at most 8. Remove it from all "
             "configurations first. Its backups are not deleted.",

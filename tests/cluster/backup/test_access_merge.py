@@ -9,11 +9,12 @@ import shutil
 import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
+from harness.backup.remainders import superseded, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
 from harness.cluster import wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import PATTERN
+from harness.erasure.cluster import PATTERN, restore_new_cluster
 
 
 @pytest.fixture
@@ -90,7 +91,7 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
     assert (users(new), holds(new), hidden(new), readable(new)) == (["stayer"], ["person/1/"], [2, 3], [1, 4])
 
     run(new, "erase person/3/ --cancel --reason mistake --yes")
-    again = merge(site, new)
+    again = accept(site, new, merge(site, new))
     assert (again.returncode, texts(again), hidden(new)) == (0, [], [2]), again.stdout + again.stderr
 
 
@@ -118,7 +119,7 @@ def test_a_merge_does_not_undo_a_later_change_of_the_running_cluster(site):
     run(site.cluster, "user add ann --no-password")
     new = miss(site, lambda old: run(old, "user delete ann"))
     run(new, "user delete ann", "user add ann --no-password")
-    done = merge(site, new)
+    done = accept(site, new, merge(site, new))
     assert (done.returncode, texts(done), users(new)) == (0, [], ["ann"]), done.stdout + done.stderr
 
 
@@ -147,3 +148,40 @@ def test_a_merge_needs_a_target_with_a_remainder(site):
     assert (done.returncode, json.loads(done.stdout)) == (0, {"type": "nothing"})
     failed = site.cluster.strongroom("access", "merge", "--from", f"file://{site.path}/other", "--recovery-key", site.key, check=False)
     assert failed.returncode == 1 and "not a backup target" in failed.stderr
+
+
+def test_planted_backups_need_consent_to_their_signer_even_without_changes(site):
+    (site.path / "attacker").mkdir()
+    attacker = Site(site.path / "attacker")
+    try:
+        attacker.first.subjects, attacker.first.grace_period_ms = [PATTERN], None
+        attacker.first.backup["recovery_keys"] = [site.public_key]
+        attacker.run()
+        back_up_changes(attacker.cluster)
+        planted = attacker.first.stored_cluster_id()
+        [fingerprint] = set(re.findall(r"SHA256:[0-9a-f]{64}", attacker.cluster.strongroom("backup", "status").stdout))
+    finally:
+        attacker.close()
+    back_up_changes(site.cluster)
+    site.first.kill()
+    new, second = site.restored(), site.path / "second"
+    shutil.copytree(attacker.target / planted, second / planted)
+    store = site.first.stored_cluster_id()
+    (second / "generations" / f"{store}-{1:016x}-{1:016x}-{planted}").touch()
+    run(new, "backup create")
+    wait_remainder(new, planted, "second")
+
+    rejected = merge(site, new)
+    assert texts(rejected, "unverified") == [f"the signer of cluster {planted} cannot be verified: {fingerprint}"]
+    assert rejected.returncode == 1 and "COULD HAVE FORGED" in rejected.stderr and texts(rejected) == []
+    assert superseded(new, planted, "second")["remainder"] == "unread"
+
+
+def test_a_signer_that_a_takeover_key_has_signed_is_verified(site):
+    back_up_changes(site.cluster)
+    assert restore_new_cluster(site).returncode == 0
+    site.start(site.first.backup)
+    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case"))
+    done = accept(site, new, merge(site, new))
+    assert (texts(done), texts(done, "unverified")) == (["place hold on person/1/"], []) and "FORGED" not in done.stderr
+    assert merge(site, new).returncode == 0

@@ -6,13 +6,14 @@ import contextlib
 import pytest
 
 from harness.backup.access import back_up_changes, run, users
+from harness.backup.remainders import wait_remainder
 from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import wait_announced
 from harness.backup.witnesses import unwitnessed, wait_witnessed
 from harness.cluster import EXIT_UNKNOWN, Cluster, wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import PATTERN, erase, put, status, wait_complete
+from harness.erasure.cluster import PATTERN, erase, put, restore_new_cluster, status, wait_complete
 from harness.erasure.investigator import Investigator
 from harness.failover import promote, wait_leaderless
 
@@ -61,6 +62,23 @@ def test_a_command_names_the_target_that_lacks_its_change(site):
         assert_wait_fails(site.cluster, "the target far")
     wait_witnessed(site.cluster)
     assert restored_users(site) == ["stayer"]
+
+
+def test_a_discard_and_the_changes_of_indexes_wait_for_the_witnesses(site):
+    cluster, node = site.cluster, site.first
+    node.grace_period_ms = None
+    site.run()
+    revision = put(node, b"person/1/notes", b"gout")
+    back_up_changes(cluster)
+    old = node.stored_cluster_id()
+    assert restore_new_cluster(site, "--at", str(revision)).returncode == 0
+    site.start(node.backup)
+    back_up_changes(cluster)
+    wait_remainder(cluster, old)
+    with unreachable(site.target):
+        unwitnessed(cluster, f"backup discard {old}", "index create nhs --keys staff/* --field nhs --unique", "index drop nhs",
+                    "index create ward --keys staff/* --field ward --no-wait", "index drop ward")
+    assert len(cli_json(cluster, "pending", "list")) == 2
 
 
 def test_a_command_names_the_region_that_lacks_its_change(tmp_path):

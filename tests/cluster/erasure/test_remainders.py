@@ -4,12 +4,12 @@
 import pytest
 
 from harness.audit import cluster as audited
-from harness.backup.access import back_up_changes, hidden, hide, holds
+from harness.backup.access import back_up_changes, hidden, hide, holds, run
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.remainders import MAY_LACK_HOLDS, discard, superseded, targets, wait_inherited, wait_remainder
 from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import JUST_STOPPED, UNREACHABLE_TARGET, accept_losses
+from harness.backup.takeover import JUST_STOPPED, UNREACHABLE_TARGET, accept_losses, digest_of, losses
 from harness.backup.witnesses import unwitnessed, wait_witnessed
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
@@ -134,3 +134,39 @@ def test_a_hold_at_a_target_that_the_restore_could_not_read_blocks_the_erasure(s
     assert wait_remainder(new, old, "second")["remainder"] == "unread"
     assert_is_blocked()
     assert superseded(new, old, "second")["has_keys"] and decrypts(site, b"person/1/", second)
+
+
+def test_a_discard_needs_consent_for_each_held_subject_that_the_cluster_lacks(site):
+    cluster, node = site.cluster, site.first
+    site.run()
+    point = add_people(site, *range(1000, 1450))[-1]  # more than two pages of Erasure/Resolve
+    add_people(site, 2)
+    run(cluster, *(f"hold place person/{number}/ --reason case" for number in (1000, 1199, 1200, 1449, 2)))
+    old = node.stored_cluster_id()
+    assert restore_new_cluster(site, "--at", str(point)).returncode == 0
+    site.start(node.backup)
+    back_up_changes(cluster)
+    wait_remainder(cluster, old)
+
+    def request(*options):
+        return cluster.strongroom("backup", "discard", old, *options, check=False)
+
+    rejected = request()
+    assert [loss.split()[0] for loss in losses(rejected)] == ["person/2/"] and "--rehearsal" in rejected.stderr
+    stale = digest_of(rejected, "has a legal hold")
+
+    run(cluster, *(f"hold place person/{number}/ --reason case" for number in range(30, 50)))
+    rejected = request("--accept", stale)
+    assert len(losses(rejected)) == 21 and "21 in total" in losses(rejected)[-1] and "person/49/" not in rejected.stdout
+    stale = digest_of(rejected, "has a legal hold", "in total")
+
+    run(cluster, "put person/49/notes copied", "hold place person/50/ --reason case")
+    changed = request("--accept", stale)
+    assert losses(changed) == losses(rejected)  # only a subject that is not printed differs
+    digest = digest_of(changed, "has a legal hold", "in total")
+    assert superseded(cluster, old)["remainder"] == "records" and decrypts(site, b"person/2/")
+
+    done = request("--accept", digest)
+    assert done.returncode == 0, done.stderr
+    wait_inherited(cluster, old)
+    assert not decrypts(site, b"person/2/")
