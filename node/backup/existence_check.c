@@ -54,7 +54,8 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "backup",
            missing ? "backup is missing from the target" : "missing backup has reappeared",
            "target=%s type=%s sequence=%" PRIu64 " revision=%" PRId64, job->config->name,
-           sr_archive_kind_text(job->kind), sequence, incremental_until);
+           sr_archive_kind_text(sequence != 0 ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL), sequence,
+           incremental_until);
     (void)job_propose(job, &change); /* retried at the next check */
 }
 
@@ -77,6 +78,26 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
         }
     }
     sr_free(seen.types);
+}
+
+bool job_check_base(struct sr_backup_job *job)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    if (newest == NULL) {
+        return false;
+    }
+    struct sr_target_object object;
+    struct sr_err err = {0};
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_name(sr_backup_prefix_id(catalog, job->config->name, job->context->cluster_id),
+                   SR_ARCHIVE_FULL, newest->sequence, newest->revision, SR_OBJECT_MANIFEST, name);
+    int status = sr_target_head(job->target, name, &object, &err);
+    if (status == SR_NOT_FOUND && newest->missing_ms == 0 &&
+        sr_target_probe(job->target, false, &err) == SR_OK) {
+        report_missing(job, newest->sequence, 0, true);
+    }
+    return status == SR_OK;
 }
 
 static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t prefix_id,

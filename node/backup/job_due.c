@@ -28,8 +28,11 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
 
 bool job_has_new_rows(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
-    return sr_store_control_index(job->context->store) >
-           sr_backup_witnessed_index(catalog, job->config->name);
+    /* Only the full backup that replaces a missing one can be witnessed. */
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    return (newest == NULL || newest->missing_ms == 0) &&
+           sr_store_control_index(job->context->store) >
+               sr_backup_witnessed_index(catalog, job->config->name);
 }
 
 /* Whether @newest is dated in the future and has been in the catalog for an entire schedule

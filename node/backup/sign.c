@@ -12,6 +12,7 @@
 #include "node/backup/takeover/fence.h"
 #include "storage/backup/signers.h"
 #include "storage/state/audit/audit.h"
+#include "storage/state/backup/remainder.h"
 
 /* Link to all full backups at the target, except the previous one, which has a field of its own. */
 static void fill_kept(const struct attempt *attempt, uint64_t previous,
@@ -120,6 +121,7 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     manifest.generation = attempt->job->kind == SR_ARCHIVE_FULL ? &generation : NULL;
     manifest.inherited = catalog->inherited;
     manifest.n_inherited = catalog->n_inherited;
+    manifest.has_missed_sources = sr_backup_has_missed_sources(catalog);
     return sr_manifest_sign(&manifest, secret->signing_seed, &attempt->manifest,
                             attempt->manifest_sha256, err);
 }

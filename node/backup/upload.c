@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "node/backup/attempt.h"
 #include "node/backup/takeover/fence.h"
+#include "storage/mvcc/control/control_table.h"
 
 /* ---- The sink ---- */
 
@@ -151,12 +152,18 @@ int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err)
 }
 
 /* The check before the upload is not enough: a takeover may have announced itself and read the
- * target in between. */
+ * target in between. And a takeover reads no incremental backup without its full one, which a
+ * target lacks if it has been emptied, or if it is a mount point whose disk has gone. */
 void attempt_check_witnessed(struct attempt *attempt)
 {
     struct sr_backup_job *job = attempt->job;
     struct sr_fence_result ignored;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    bool needs_base = job->kind == SR_ARCHIVE_INCREMENTAL &&
+                      sr_store_control_index(job->context->store) >
+                          sr_backup_witnessed_index(catalog, job->config->name);
     attempt->is_witnessed =
+        (!needs_base || job_check_base(job)) &&
         sr_fence_check(job->context, job->target, &ignored, &(struct sr_err){0}) == SR_OK;
 }
 

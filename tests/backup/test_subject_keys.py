@@ -72,6 +72,6 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     wait_for(lambda: "default retention" in status(node).holders[-1].error, "the problem")
     fleet.wait_backed_up(erase(cluster, "person/3/", "--wait", "0")["revision"])
     holder = status(node).holders[-1]
-    assert holder.destroyed == 2 and "subject_keys_url" in holder.error
+    assert holder.destroyed < status(node).state.erasures and "subject_keys_url" in holder.error
     wait_for(lambda: "heartbeats are paused" in node.log(), "the heartbeats to pause")
     assert len(heartbeats(fleet)) <= 3

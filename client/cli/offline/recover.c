@@ -185,6 +185,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
         return SR_OK;
     }
     sr_inherited_add_catalog(&takeover->inherited, catalog, parent.generation.cluster_id);
+    takeover->has_missed_sources |= sr_backup_has_missed_sources(catalog);
     if (sr_generation_is_higher(&recover->newest, &parent.generation)) {
         parent.superseded_by = recover->newest;
         losses_add(&takeover->losses, NULL,

@@ -460,6 +460,7 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
     }
     sr_inherited_add_all(&restore->takeover.inherited, plan->newest->body->inherited,
                          plan->newest->body->n_inherited);
+    restore->takeover.has_missed_sources |= plan->newest->body->has_missed_sources != 0;
     restore->takeover.defers_consent = true;
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     if (restore->rehearsal_ms != 0) {

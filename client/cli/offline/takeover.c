@@ -192,6 +192,13 @@ static void list_target_losses(struct takeover *takeover, const struct takeover_
 {
     struct losses *losses = &takeover->losses;
     const char *url = target->settings.url;
+    if (sr_announced_may_omit_higher(&target->announced, &parent->generation)) {
+        takeover->has_missed_sources = true;
+        losses_add(losses, "delete the invalid objects in " SR_ANNOUNCEMENT_PREFIX,
+                   "%s has too many announcements to find every later cluster: the changes of "
+                   "such a cluster are not included",
+                   url);
+    }
     if (!takeover_target_is_usable(target)) {
         takeover->has_missed_sources = true;
         losses_add(losses, target->err.text,

@@ -16,6 +16,7 @@
 #include "node/backup/audit_mover.h"
 #include "node/backup/remainder/survey.h"
 #include "node/backup/retention.h"
+#include "storage/backup/manifest.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/encryption/signed.h"
 
@@ -73,6 +74,27 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     return SR_OK;
 }
 
+/* Any writer of the target can store an object with the name of the newest manifest. If it copied
+ * an inherited one there, the digest of the content would hide a remainder. If the survey failed on
+ * such an object, nothing could unblock the erasures. So whatever is not the manifest of its name
+ * gets the digest of that name. No takeover has inherited that, and a discard covers it. */
+static int read_digest(struct sr_target *target, const char *name, uint8_t ret[SR_SHA256_BYTES],
+                       struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    size_t size = 0;
+    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
+    if (status != SR_LIMIT) {
+        SR_TRY(status);
+        (void)sr_manifest_open((struct sr_bytes){data, size},
+                               &(struct sr_manifest_expect){.name = name}, &manifest,
+                               &(struct sr_err){0});
+    }
+    return sr_sha256(manifest != NULL ? (struct sr_bytes){data, size} : sr_bytes_of(name), ret,
+                     err);
+}
+
 /* A lifecycle rule may have moved an old manifest to cold storage, so none is read twice. */
 static int get_digest(const struct sr_survey_task *task, const Strongroom__SupersededBackups *known,
                       const struct sr_object_parts *parts, uint8_t ret[SR_SHA256_BYTES],
@@ -86,12 +108,9 @@ static int get_digest(const struct sr_survey_task *task, const Strongroom__Super
         }
     }
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
-    size_t size = 0;
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
-    SR_TRY(sr_target_get_bytes(task->target, name, SR_SIGNED_BYTES_MAX, &data, &size, err));
-    return sr_sha256((struct sr_bytes){data, size}, ret, err);
+    return read_digest(task->target, name, ret, err);
 }
 
 static int add_newest(const struct sr_survey_task *task, const Strongroom__SupersededBackups *known,

@@ -209,6 +209,16 @@ static int check_restorable(const struct sr_survey_task *task,
 static int check_deletion(const struct survey *survey, struct sr_err *err)
 {
     const struct sr_survey_task *task = survey->task;
+    /* The keys of a remainder's records need not be under its own ID. A cluster that had inherited
+     * it has deleted those, and its own are then the last copy. */
+    for (size_t i = 0; i < survey->count; i++) {
+        const Strongroom__SupersededBackups *entry = &survey->clusters[i].entry;
+        if (sr_backup_remainder(survey->catalog, entry) != SR_REMAINDER_NONE) {
+            return sr_err_set(err, SR_AGAIN,
+                              "the remainder of cluster %016" PRIx64 " may need them",
+                              entry->cluster_id);
+        }
+    }
     if (!task->inputs.are_others_silent) {
         return sr_err_set(err, SR_AGAIN, "another cluster of this store may still be running");
     }
@@ -257,7 +267,6 @@ static void set_error(struct sr_superseded *cluster, const char *text)
 static int review(struct survey *survey, struct sr_superseded *cluster, struct sr_err *err)
 {
     struct sr_err cause = {0};
-    SR_TRY(sr_superseded_list(survey->task, survey->catalog, cluster, err));
     if (sr_backup_remainder(survey->catalog, &cluster->entry) != SR_REMAINDER_NONE ||
         delete_inherited(survey, cluster, &cause) == SR_OK) {
         return SR_OK;
@@ -326,6 +335,9 @@ static int report(struct survey *survey, struct sr_err *err)
 static int run_survey(struct survey *survey, struct sr_err *err)
 {
     SR_TRY(find_clusters(survey, err));
+    for (size_t i = 0; i < survey->count; i++) {
+        SR_TRY(sr_superseded_list(survey->task, survey->catalog, &survey->clusters[i], err));
+    }
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(review(survey, &survey->clusters[i], err));
     }

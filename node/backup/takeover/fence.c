@@ -10,10 +10,6 @@
 #include "storage/state/backup/successor.h"
 #include "storage/state/cluster/cluster.h"
 
-/* Bounds what forged announcements add to each upload. A writer who could hide a valid one behind
- * more than these could also delete it. */
-#define CANDIDATES_MAX 8
-
 Strongroom__Generation sr_backup_generation(const struct sr_backup_context *context)
 {
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(context->store);
@@ -79,18 +75,24 @@ int sr_fence_check(const struct sr_backup_context *context, struct sr_target *ta
 {
     Strongroom__Generation own = sr_backup_generation(context);
     struct sr_announced announced;
-    size_t candidates = 0;
     *ret = (struct sr_fence_result){0};
     SR_TRY(sr_announcements_list(target, own.store_id, &announced, err));
     for (size_t i = announced.count; i-- > 0;) {
         const Strongroom__Generation *generation = &announced.list[i];
         ret->is_announced |= sr_generation_equals(generation, &own);
-        if (sr_generation_is_higher(generation, &own) && candidates++ < CANDIDATES_MAX) {
+        if (sr_generation_is_higher(generation, &own)) {
             SR_TRY(check_candidate(context, target, generation, err));
-            ret->ignored = candidates == 1 ? *generation : ret->ignored;
+            ret->ignored = i == announced.count - 1 ? *generation : ret->ignored;
         }
     }
-    return SR_OK;
+    /* Forged names could hide a valid one, even from a writer who can delete nothing. The cluster
+     * keeps serving then, but it stores nothing here, and so nothing counts as witnessed. */
+    return sr_announced_may_omit_higher(&announced, &own)
+               ? sr_err_set(err, SR_LIMIT,
+                            SR_ANNOUNCEMENT_PREFIX
+                            " has too many invalid announcements to tell "
+                            "whether another cluster has taken over: delete them")
+               : SR_OK;
 }
 
 static int guard_write(struct sr_target *source, const void *arg, struct sr_err *err)

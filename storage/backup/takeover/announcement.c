@@ -83,6 +83,13 @@ int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr
     return list_names(target, store_id, add_generation, ret, err);
 }
 
+bool sr_announced_may_omit_higher(const struct sr_announced *announced,
+                                  const Strongroom__Generation *generation)
+{
+    return announced->count == SR_ANNOUNCED_MAX &&
+           sr_generation_is_higher(&announced->list[0], generation);
+}
+
 static int raise_number(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     uint64_t *number = arg;

@@ -40,6 +40,10 @@ struct sr_announcement {
  * error. */
 int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr_announced *ret,
                           struct sr_err *err);
+/* Whether the listing @announced of one store is too short for all generations above @generation.
+ */
+bool sr_announced_may_omit_higher(const struct sr_announced *announced,
+                                  const Strongroom__Generation *generation);
 /* Raises @number, which is that of a generation of the store @store_id, to the highest that the
  * target shows. Numbers that no takeover can have reached are ignored. Fails with the target's
  * error. */

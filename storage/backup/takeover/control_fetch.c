@@ -211,11 +211,15 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
                          plan->fingerprint);
     }
     bool is_later = status != SR_OK || plan->rejected + plan->unreadable > 0 ||
-                    plan->newest->body->index > source->reached_index;
+                    source->reached_index == 0 || plan->newest->body->index > source->reached_index;
     if (failure.status != SR_OK && is_later) {
         return sr_err_set(err, failure.status, "%s", failure.text);
     }
-    sr_fetched_backups_of(plan, ret);
+    /* An unknown signer can claim any index. If its backups were inherited, they would hide those
+     * that they follow from the survey. */
+    if (is_trusted(source, plan)) {
+        sr_fetched_backups_of(plan, ret);
+    }
     return SR_OK;
 }
 

@@ -112,7 +112,8 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
  * or its backups would have a gap. @with_incrementals: incremental backups are made. */
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_incrementals);
-/* Returns the log index up to which @target has witnessed the control rows; 0: it has no backup. */
+/* Returns the log index up to which @target has witnessed the control rows; 0: it has no backup, or
+ * its newest full one is missing. */
 uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, const char *target);
 /* Returns how many backups the current secret has encrypted, at the targets in @catalog. */
 uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog);

@@ -132,6 +132,10 @@ uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const cha
 
 uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, const char *target)
 {
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, target, false);
+    if (newest != NULL && newest->missing_ms != 0) {
+        return 0;
+    }
     uint64_t index = 0;
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];

@@ -63,6 +63,15 @@ bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *
     return has_unread;
 }
 
+bool sr_backup_has_missed_sources(const Strongroom__BackupCatalog *catalog)
+{
+    bool has_missed = catalog->has_missed_sources;
+    for (size_t i = 0; !has_missed && i < catalog->n_superseded; i++) {
+        has_missed = sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD;
+    }
+    return has_missed;
+}
+
 bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
                               const Strongroom__BackupCatalog *catalog,
                               const struct sr_config_backup *backup)

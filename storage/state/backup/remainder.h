@@ -44,6 +44,9 @@ enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
                                       const Strongroom__SupersededBackups *backups);
 /* Whether @target has an unread remainder, or may have one that no member has found yet. */
 bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target);
+/* Whether a cluster that continues the one with @catalog may lack control rows that a target has.
+ * It does not read lower generations, so it must survey its targets before it erases anything. */
+bool sr_backup_has_missed_sources(const Strongroom__BackupCatalog *catalog);
 /* Whether any target of @backup, which may be NULL, has. Nothing irreversible may happen then.
  * False in a rehearsal, which never surveys its targets, and whose erasures destroy only its own
  * copy. */

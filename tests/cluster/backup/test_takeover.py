@@ -12,9 +12,10 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, UNREACHABLE_TARGET, accept_losses, losses
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
 from harness.failover import EXIT_SUPERSEDED, lose, promote, replicate, wait_leaderless
 
@@ -208,3 +209,31 @@ def test_a_forged_announcement_raises_an_alert_and_stops_nothing(site):
     assert (generation(new), new.get("bed/7")) == (3, "taken")
     site.first.start()
     assert site.first.wait_exit() == EXIT_SUPERSEDED
+
+
+def add_invalid_announcements(site, count):
+    store = next(site.target.glob("generations/*")).name[:16]
+    for cluster_id in range(1, count + 1):
+        (site.target / "generations" / f"{store}-{1 << 30:016x}-{1:016x}-{cluster_id:016x}").touch()
+
+
+def test_invalid_announcements_do_not_hide_a_valid_one(site):
+    site.run()
+    site.first.kill()
+    site.restored()
+    add_invalid_announcements(site, 60)
+    site.first.start()
+    assert site.first.wait_exit() == EXIT_SUPERSEDED
+
+
+def test_with_too_many_announcements_nothing_is_witnessed_and_a_takeover_lists_a_loss(site):
+    site.run()
+    add_invalid_announcements(site, 64)
+    unwitnessed(site.cluster, "user add joiner --no-password")
+    site.cluster.still_serves()
+    site.first.kill()
+    source = RecoverySource(site.first)
+    backdate(source.data_dir)
+    move(site.first, "recovered")
+    rejected = recover(site.cluster, site.first, [source], "--takeover-key", site.key)
+    assert any("too many announcements" in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a takeover deletes the subject keys of a cluster that it has inherited, and keeps a remainder (decision 0205)."""
 
+import shutil
+
 import pytest
 
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, hidden, hide, holds, run
-from harness.backup.recover import RecoverySource, move, recover
+from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.remainders import MAY_LACK_HOLDS, discard, superseded, targets, wait_inherited, wait_remainder
 from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import JUST_STOPPED, UNREACHABLE_TARGET, accept_losses, digest_of, losses
+from harness.backup.takeover import JUST_STOPPED, LATER_BACKUPS, SERVED_SINCE, UNREACHABLE_TARGET, accept_losses, digest_of, losses
 from harness.backup.witnesses import unwitnessed, wait_witnessed
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
@@ -169,4 +171,89 @@ def test_a_discard_needs_consent_for_each_held_subject_that_the_cluster_lacks(si
     done = request("--accept", digest)
     assert done.returncode == 0, done.stderr
     wait_inherited(cluster, old)
+    assert not decrypts(site, b"person/2/")
+
+
+def copy_disk(site):
+    """Returns a recovery source with the node's present state. The node then runs on."""
+    source = RecoverySource(site.first)
+    assert site.first.stop() == 0
+    source.data_dir = shutil.copytree(site.first.data_dir, site.path / "stale")
+    backdate(source.data_dir)
+    site.cluster.start()
+    return source
+
+
+def recover_from(site, source, *expected):
+    move(site.first, "recovered")
+    done = accept_losses(recover(site.cluster, site.first, [source], "--takeover-key", site.key), *expected)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("planted", ["an inherited manifest", "a huge object"])
+def test_an_object_with_the_name_of_the_newest_manifest_is_a_remainder(site, planted):
+    """It neither hides the backups that it follows, nor blocks the erasures for good."""
+    second = site.add_target("second")
+    site.run()
+    add_people(site, 1)
+    old = site.first.stored_cluster_id()
+    with unreachable(site.target):
+        put(site.first, b"person/2/notes", b"only at the second target")
+        back_up_changes(site.cluster, slice(1, None))
+        site.first.kill()
+    new = site.spare()
+    with unreachable(second):
+        assert accept_losses(site.restore_on(new), UNREACHABLE_TARGET).returncode == 0
+    inherited = max(site.target.glob(f"{old}/full/*.srm")).read_bytes()
+    (second / old / "full" / "0000009999-999999.srm").write_bytes(bytes(40 << 20) if planted == "a huge object" else inherited)
+    new.start()
+    back_up_changes(new)
+    wait_inherited(new, old)
+    assert wait_remainder(new, old, "second")["remainder"] == "unread" and decrypts(site, b"person/2/", second)
+    new.change_access("backup", "discard", old)
+    wait_inherited(new, old, "second")
+
+
+def test_a_second_takeover_still_waits_for_the_unread_remainder(site):
+    site.run()
+    add_people(site, 1)
+    old, stale = site.first.stored_cluster_id(), copy_disk(site)
+    run(site.cluster, "hold place person/1/ --reason case")
+    site.first.kill()
+    with unreachable(site.target):
+        recover_from(site, stale, UNREACHABLE_TARGET)
+    site.start(site.first.backup)
+    back_up_changes(site.cluster)
+    assert wait_remainder(site.cluster, old)["remainder"] == "unread"
+    site.first.kill()
+
+    new = site.spare()
+    assert site.restore_on(new).returncode == 0
+    with unreachable(site.target):
+        new.start()
+        rejected = new.strongroom(*"erase person/1/ --reason request --yes --wait 0".split(), check=False)
+        assert status(new.nodes[0]).state.erasures == 0, rejected.stderr
+    assert wait_remainder(new, old)["remainder"] == "unread"
+
+
+def test_no_keys_are_deleted_while_another_remainder_may_need_them(site):
+    site.run()
+    add_people(site, 1)
+    first, stale = site.first.stored_cluster_id(), copy_disk(site)
+    add_people(site, 2)
+    site.first.kill()
+    mistake = site.restored()
+    wait_inherited(mistake, first)  # so that only its own keys decrypt person 2
+    second = mistake.nodes[0].stored_cluster_id()
+    mistake.nodes[0].kill()
+    recover_from(site, stale, SERVED_SINCE, LATER_BACKUPS)
+    site.start(site.first.backup)
+    back_up_changes(site.cluster)
+    wait_remainder(site.cluster, first)
+    discard(site.cluster, second)
+    wait_for(lambda: f"remainder of cluster {first}" in superseded(site.cluster, second).get("error", ""),
+             lambda: f"the reason: {superseded(site.cluster, second)}")
+    assert decrypts(site, b"person/2/")
+    discard(site.cluster, first)
+    wait_inherited(site.cluster, second)
     assert not decrypts(site, b"person/2/")

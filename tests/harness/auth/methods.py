@@ -152,7 +152,7 @@ METHODS = [
     ("strongroom.v1.Backup/Status", b"", USERS),
     ("strongroom.v1.Backup/Create", b"", ROOT),
     ("strongroom.v1.Backup/RemoveTarget", field(1, "none"), ROOT),
-    ("strongroom.v1.Backup/Witnesses", b"", ALL - {"expired", "inactive"}),
+    ("strongroom.v1.Backup/Witnesses", b"", ALL),
     ("strongroom.v1.Backup/RecordMerge", b"", ROOT),
     ("strongroom.v1.Backup/Discard", b"", ROOT),
     ("strongroom.v1.Auth/RoleChangeRule", field(1, "absent"), ROOT),
