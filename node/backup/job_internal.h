@@ -28,7 +28,8 @@ static inline enum sr_api_error job_propose(const struct sr_backup_job *job,
     return job->context->env.change(job->context->env.arg, change);
 }
 
-/* Whether the target has the newest full backup. If it is missing, the catalog is told. Blocks. */
+/* Whether the target has the newest full backup. A missing one is reported to the catalog. Blocks.
+ */
 bool job_check_base(struct sr_backup_job *job);
 /* Checks periodically that the backups still exist. */
 void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);

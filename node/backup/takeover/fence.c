@@ -90,7 +90,7 @@ int sr_fence_check(const struct sr_backup_context *context, struct sr_target *ta
     return sr_announced_may_omit_higher(&announced, &own)
                ? sr_err_set(err, SR_LIMIT,
                             SR_ANNOUNCEMENT_PREFIX
-                            " has too many invalid announcements to tell "
+                            " has too many invalid announcements to show "
                             "whether another cluster has taken over: delete them")
                : SR_OK;
 }

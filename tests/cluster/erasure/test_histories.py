@@ -70,6 +70,7 @@ def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_othe
     undo_promotion(regions, primary, standby)
     assert status(primary).state.clock_id > clock
     assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] == inherited
+    put(primary, b"other", b"")
     assert json.loads(cluster.strongroom("purge", "other", *purge[2:]).stdout)["pending_id"] > inherited
     assert holders == [("cluster", ""), ("member", primary.name)]
     assert record_wipes(cluster) == [("cluster", ""), ("cluster", ""), ("member", primary.name), ("member", standby.name)]
