@@ -94,7 +94,7 @@ static bool run_wait(struct wait wait, struct sr_err *err)
         status = poll_once(&wait, err);
     }
     progress_clear();
-    if (status == SR_REJECTED) { /* the change has ended the caller's own session */
+    if (status == SR_REJECTED) { /* the change revoked the caller's own session */
         output_warning("%s", err->text);
     }
     return status == SR_OK || status == SR_REJECTED;

@@ -76,7 +76,7 @@ static int change_password(struct command_context *ctx)
         return EXIT_USAGE;
     }
     auth_call(ctx, AUTH_SERVICE "UserChangePassword", &request.base, "has the new password");
-    /* The change has ended that user's sessions. A login with the old password would count toward a
+    /* The change revoked that user's sessions. A login with the old password would count toward a
      * lockout. */
     const char *caller = ctx->remote.settings[SETTING_USER];
     if (caller != NULL && strcmp(caller, request.name) == 0) {
