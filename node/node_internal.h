@@ -78,7 +78,9 @@ struct sr_node {
     struct {
         pthread_mutex_t mutex; /* held while the targets are read */
         uint64_t run_id;
-        struct sr_buf response; /* packed */
+        struct sr_buf response; /* packed, without revokes_caller */
+        struct sr_buf revoked;  /* as in struct sr_later_rows */
+        uint64_t finished_ms;   /* monotonic; 0: there has been no read */
     } backup_read;
     struct sr_log_rate denied_steps;
     struct sr_log_rate ignored_successors;

@@ -20,6 +20,8 @@
 
 #define DETACH_TIMEOUT_MS 10000
 #define POLL_MS           5
+/* Long enough for an operator to consent to the losses, so that no target delays a step. */
+#define BACKUP_READ_AGE_MS_MAX 60000
 
 /* ---- Signatures ---- */
 
@@ -106,6 +108,105 @@ static int write_file(struct sr_node *node, const Strongroom__V1__LineageFile *f
     return SR_OK;
 }
 
+/* ---- The backups ---- */
+
+/* These three need the mutex of node->backup_read. */
+
+static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
+{
+    Strongroom__V1__FailoverReadResponse response = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
+    Strongroom__V1__FailoverLoss losses[SR_PROMOTION_LOSSES_MAX];
+    Strongroom__V1__FailoverLoss *list[SR_PROMOTION_LOSSES_MAX];
+    for (size_t i = 0; i < later->loss_count; i++) {
+        strongroom__v1__failover_loss__init(&losses[i]);
+        losses[i].text = later->losses[i].text;
+        losses[i].detail = later->losses[i].detail;
+        list[i] = &losses[i];
+    }
+    response.rows = later->changes.count;
+    response.losses = list;
+    response.n_losses = later->loss_count;
+    sr_buf_clear(out);
+    sr_message_append(out, &response.base);
+}
+
+static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *err)
+{
+    struct sr_later_rows_options options = {.store = node->store,
+                                            .dir = &node->dir,
+                                            .config = atomic_load(&node->shared_config),
+                                            .committed_index = sr_store_applied_index(node->store),
+                                            .stopping = &node->stopping};
+    SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
+    SR_TRY(sr_later_rows_read(&options, &later, err));
+    if (node->stopping) { /* the losses would be false */
+        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
+    }
+    pack_later_rows(later, &node->backup_read.response);
+    sr_buf_close(&node->backup_read.revoked);
+    node->backup_read.revoked = SR_TAKE(later->revoked);
+    node->backup_read.run_id = run_id;
+    node->backup_read.finished_ms = sr_clock_monotonic_ms();
+    return SR_OK;
+}
+
+static bool is_revoked_in_backups(const struct sr_node *node, uint64_t revocation_id)
+{
+    struct sr_reader reader =
+        sr_reader_of(node->backup_read.revoked.data, node->backup_read.revoked.size);
+    bool is_revoked = false;
+    while (!is_revoked && sr_reader_left(&reader) > 0) {
+        is_revoked = sr_read_u64(&reader) == revocation_id;
+    }
+    return is_revoked;
+}
+
+int sr_node_read_backups(void *arg, uint64_t run_id, uint64_t revocation_id, struct sr_buf *out,
+                         struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    Strongroom__V1__FailoverReadResponse own = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
+    pthread_mutex_lock(&node->backup_read.mutex);
+    bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
+    int status = is_known ? SR_OK : read_backups(node, run_id, err);
+    if (status == SR_OK) { /* two packed messages in a row are read as one */
+        own.revokes_caller = is_revoked_in_backups(node, revocation_id);
+        sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
+        sr_message_append(out, &own.base);
+    }
+    pthread_mutex_unlock(&node->backup_read.mutex);
+    return status;
+}
+
+/* Standbys that were cut off can have missed the revocation of a stolen certificate, whose holder
+ * would not use our command. No promotion is decided unless its source has stored the proposal, so
+ * it is enough that the source checks the backups. It has usually just read them for the command.
+ */
+static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
+                         struct sr_err *err)
+{
+    const Strongroom__Promotion *decision = call->request->decision;
+    const Strongroom__Signature *approval = call->request->approval;
+    if (call->method != SR_FAILOVER_DETACH || decision == NULL || decision->n_voters == 0 ||
+        decision->voters[0] != node->dir.member_id) {
+        return SR_OK;
+    }
+    struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
+    uint64_t approver = approval != NULL ? sr_tls_signer_revocation_id(port, approval) : 0;
+    pthread_mutex_lock(&node->backup_read.mutex);
+    uint64_t read_ms = node->backup_read.finished_ms;
+    bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
+    int status = is_recent ? SR_OK : read_backups(node, 0, err);
+    if (status == SR_OK && is_revoked_in_backups(node, call->revocation_id)) {
+        status = sr_err_set(err, SR_KEY, "the backups show that this certificate has been revoked");
+    } else if (status == SR_OK && is_revoked_in_backups(node, approver)) {
+        status = sr_err_set(err, SR_KEY,
+                            "the backups show that the second certificate has been revoked");
+    }
+    pthread_mutex_unlock(&node->backup_read.mutex);
+    return status;
+}
+
 /* ---- Steps ---- */
 
 /* Waits until the log and the state are final and durable, so that a crash changes neither. */
@@ -165,11 +266,14 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
                      struct sr_err *err)
 {
     struct sr_node *node = arg;
+    int status = check_backups(node, call, err); /* it can be slow, so it has no failover mutex */
     pthread_mutex_lock(&node->failover_mutex);
     bool was_detached = node->is_detached;
-    int status = node->stopping || node->restarting /* consensus may be gone: see sr_node_stop */
+    if (status == SR_OK) {
+        status = node->stopping || node->restarting /* consensus may be gone: see sr_node_stop */
                      ? sr_err_set(err, SR_AGAIN, "the node is stopping or restarting")
                      : run_step(node, call, *own, err);
+    }
     bool is_detached = node->is_detached;
     bool reports_denial =
         status == SR_KEY && sr_log_rate_allows(&node->denied_steps, &(unsigned){0});
@@ -179,7 +283,7 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
     } else if (was_detached && !is_detached) {
         report(node, "node.attach", "promotion canceled; following the leader again", call->actor);
     } else if (reports_denial) {
-        report(node, "node.promotion_denied", "denied a promotion without a second certificate",
+        report(node, "node.promotion_denied", "denied a promotion without valid certificates",
                call->actor);
     }
     SR_TRY(status);
@@ -188,60 +292,6 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
         sem_post(&node->wake);
     }
     return SR_OK;
-}
-
-/* ---- The backups ---- */
-
-static void pack_later_rows(struct sr_later_rows *later, uint64_t revocation_id, struct sr_buf *out)
-{
-    Strongroom__V1__FailoverReadResponse response = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
-    Strongroom__V1__FailoverLoss losses[SR_PROMOTION_LOSSES_MAX];
-    Strongroom__V1__FailoverLoss *list[SR_PROMOTION_LOSSES_MAX];
-    for (size_t i = 0; i < later->loss_count; i++) {
-        strongroom__v1__failover_loss__init(&losses[i]);
-        losses[i].text = later->losses[i].text;
-        losses[i].detail = later->losses[i].detail;
-        list[i] = &losses[i];
-    }
-    response.rows = later->changes.count;
-    response.revokes_caller = sr_later_rows_revoke(later, revocation_id);
-    response.losses = list;
-    response.n_losses = later->loss_count;
-    sr_buf_clear(out);
-    sr_message_append(out, &response.base);
-}
-
-/* The caller holds the mutex of node->backup_read. */
-static int read_backups(struct sr_node *node, uint64_t run_id, uint64_t revocation_id,
-                        struct sr_err *err)
-{
-    struct sr_later_rows_options options = {.store = node->store,
-                                            .dir = &node->dir,
-                                            .config = atomic_load(&node->shared_config),
-                                            .committed_index = sr_store_applied_index(node->store),
-                                            .stopping = &node->stopping};
-    SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
-    SR_TRY(sr_later_rows_read(&options, &later, err));
-    if (node->stopping) { /* the losses would be false */
-        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
-    }
-    pack_later_rows(later, revocation_id, &node->backup_read.response);
-    node->backup_read.run_id = run_id;
-    return SR_OK;
-}
-
-int sr_node_read_backups(void *arg, uint64_t run_id, uint64_t revocation_id, struct sr_buf *out,
-                         struct sr_err *err)
-{
-    struct sr_node *node = arg;
-    pthread_mutex_lock(&node->backup_read.mutex);
-    bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
-    int status = is_known ? SR_OK : read_backups(node, run_id, revocation_id, err);
-    if (status == SR_OK) {
-        sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
-    }
-    pthread_mutex_unlock(&node->backup_read.mutex);
-    return status;
 }
 
 /* ---- A successor ---- */

@@ -27,6 +27,7 @@ struct sr_failover_call {
     enum sr_failover_method method;
     const sr_failover_request *request; /* untrusted */
     const char *actor;                  /* an authenticated failover operator */
+    uint64_t revocation_id;             /* of that operator's certificate */
     ProtobufCBinaryData client;         /* as in a Command */
 };
 

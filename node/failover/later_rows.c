@@ -79,6 +79,22 @@ static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_
     }
 }
 
+static void list_revoked(struct sr_later_rows *later)
+{
+    struct sr_reader reader = sr_reader_of(later->changes.rows.data, later->changes.rows.size);
+    struct sr_control_row row;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    while (sr_control_row_read(&reader, &row)) {
+        Strongroom__ControlValue *value = NULL;
+        sr_arena_reset(&arena);
+        if (row.id[0] == SR_CONTROL_KIND(REVOCATION) && row.value.size > 0 &&
+            sr_control_value_unpack(&row, &arena, &value, &(struct sr_err){0}) == SR_OK) {
+            sr_buf_append_u64(&later->revoked, value->revocation);
+        }
+    }
+}
+
 /* A part of the rows could have a grant without the revocation that followed it. */
 static void limit_size(struct sr_later_rows *later)
 {
@@ -206,6 +222,7 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
     search->standby.secret = secret;
     follow_policies(search, find_position(search));
     SR_TRY(sr_control_changes_select(store, sr_buf_bytes(&search->rows), &(*ret)->changes, err));
+    list_revoked(*ret);
     limit_size(*ret);
     return SR_OK;
 }
@@ -220,22 +237,11 @@ int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *stor
     return SR_OK;
 }
 
-bool sr_later_rows_revoke(const struct sr_later_rows *later, uint64_t revocation_id)
-{
-    uint8_t name[8];
-    uint8_t id[SR_CONTROL_ID_BYTES];
-    sr_put_u64(name, revocation_id);
-    sr_control_id(SR_CONTROL_KIND(REVOCATION), (struct sr_bytes){name, sizeof(name)}, id);
-    SR_AUTO(sr_control_index_close)
-    struct sr_control_index index = sr_control_index_of(sr_buf_bytes(&later->changes.rows));
-    const struct sr_control_row *row = sr_control_index_find(&index, id);
-    return row != NULL && row->value.size > 0;
-}
-
 void sr_later_rows_free(struct sr_later_rows *later)
 {
     if (later != NULL) {
         sr_control_changes_close(&later->changes);
+        sr_buf_close(&later->revoked);
         sr_free(later);
     }
 }

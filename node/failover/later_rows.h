@@ -36,6 +36,8 @@ struct sr_later_loss {
 struct sr_later_rows {
     struct sr_control_changes changes; /* within SR_PROMOTION_ROWS_BYTES_MAX */
     struct sr_inherited inherited;     /* the backups that those are from */
+    /* The revocation IDs u64 (node/net/tls_revoked.h) in the rows, even if those were too many. */
+    struct sr_buf revoked;
     struct sr_later_loss losses[SR_PROMOTION_LOSSES_MAX];
     size_t loss_count;
 };
@@ -48,8 +50,6 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
 /* Then, for a flushed store without threads: adds the erased subjects. Fails as the store. */
 int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *store,
                               struct sr_err *err);
-/* Whether the rows revoke the certificate with @revocation_id (node/net/tls_revoked.h). */
-bool sr_later_rows_revoke(const struct sr_later_rows *later, uint64_t revocation_id);
 void sr_later_rows_free(struct sr_later_rows *later); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_later_rows_free, struct sr_later_rows *);
 

@@ -99,6 +99,10 @@ enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *vali
 /* tls_revoked.c */
 /* Sets bundle->listed from its lists. */
 void sr_tls_load_revocation_ids(struct sr_tls_bundle *bundle);
+/* Returns the revocation ID of @certificate, whose issuer is in the verified @chain, which may be
+ * NULL, or among the CAs of @port. 0: it is in neither. */
+uint64_t sr_tls_revocation_id_of(struct sr_tls_port *port, STACK_OF(X509) * chain,
+                                 X509 *certificate);
 /* As sr_stream_peer_revocation_id, for a peer with a certificate. */
 uint64_t sr_tls_peer_revocation_id(const SSL *ssl);
 /* Whether the cluster has revoked a certificate of @path. Issuers are in @path or @bundle. */

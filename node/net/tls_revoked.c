@@ -144,17 +144,23 @@ static X509 *find_issuer(STACK_OF(X509) * candidates, X509 *certificate)
     return NULL;
 }
 
-/* A resumed session has no verified chain, but then its issuer is a trust anchor. */
-uint64_t sr_tls_peer_revocation_id(const SSL *ssl)
+uint64_t sr_tls_revocation_id_of(struct sr_tls_port *port, STACK_OF(X509) * chain,
+                                 X509 *certificate)
 {
-    const struct sr_tls *tls = SSL_get_app_data(ssl);
-    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    X509 *certificate = SSL_get0_peer_certificate(ssl);
-    X509 *issuer = find_issuer(SSL_get0_verified_chain(ssl), certificate);
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+    X509 *issuer = find_issuer(chain, certificate);
     issuer = issuer != NULL ? issuer : find_issuer(bundle->cas, certificate);
     uint64_t id = issuer != NULL ? revocation_id(issuer, X509_get0_serialNumber(certificate)) : 0;
     sr_tls_bundle_free(bundle);
     return id;
+}
+
+/* A resumed session has no verified chain, but then its issuer is a trust anchor. */
+uint64_t sr_tls_peer_revocation_id(const SSL *ssl)
+{
+    const struct sr_tls *tls = SSL_get_app_data(ssl);
+    return sr_tls_revocation_id_of(tls->port, SSL_get0_verified_chain(ssl),
+                                   SSL_get0_peer_certificate(ssl));
 }
 
 bool sr_tls_port_has_revoked(struct sr_tls_port *port, const struct sr_tls_bundle *bundle,

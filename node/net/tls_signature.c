@@ -128,3 +128,19 @@ int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature
     SR_TRY(check_chain(port, chain, tolerance, err));
     return check_signer(sk_X509_value(chain, 0), signature, digest, member, err);
 }
+
+/* The issuer is taken from the verified path. The signer could add a false one to its own chain. */
+uint64_t sr_tls_signer_revocation_id(struct sr_tls_port *port,
+                                     const Strongroom__Signature *signature)
+{
+    SR_AUTO(chain_close) STACK_OF(X509) *chain = sk_X509_new_null();
+    SR_AUTO(chain_close) STACK_OF(X509) *path = NULL;
+    sr_check(chain != NULL);
+    if (!decode_chain(signature->certificates, chain)) {
+        return 0;
+    }
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+    int result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT, 0, &path);
+    sr_tls_bundle_free(bundle);
+    return result == X509_V_OK ? sr_tls_revocation_id_of(port, path, sk_X509_value(chain, 0)) : 0;
+}

@@ -24,5 +24,9 @@ enum sr_tls_tolerance { SR_TLS_STRICT, SR_TLS_ALLOW_EXPIRED, SR_TLS_ALLOW_REVOKE
 int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature *signature,
                            struct sr_bytes digest, const char *member,
                            enum sr_tls_tolerance tolerance, struct sr_err *err);
+/* Returns the revocation ID (tls_revoked.h) of the certificate in @signature. 0: the CAs of @port
+ * do not accept it. Verifies nothing else. */
+uint64_t sr_tls_signer_revocation_id(struct sr_tls_port *port,
+                                     const Strongroom__Signature *signature);
 
 #endif

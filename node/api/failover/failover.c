@@ -209,6 +209,7 @@ struct step_worker {
     struct sr_buf request; /* packed */
     struct sr_buf client;
     char actor[SR_ACTOR_BYTES_MAX + 1];
+    uint64_t revocation_id;
     Etcdserverpb__ResponseHeader header;
     char heartbeat[SR_HEARTBEAT_TEXT_BYTES];
     sr_failover_status own;
@@ -220,6 +221,7 @@ static void run_step(struct api_worker *worker)
     struct step_worker *task = sr_container(worker, struct step_worker, worker);
     struct sr_failover_call call = {.method = task->method,
                                     .actor = task->actor,
+                                    .revocation_id = task->revocation_id,
                                     .client = {task->client.size, task->client.data}};
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
@@ -277,6 +279,7 @@ static void start_step(struct sr_api *api, struct sr_call *call, enum sr_failove
     struct step_worker *task = sr_zalloc(sizeof(*task));
     task->env = api->env;
     task->method = method;
+    task->revocation_id = call->revocation_id;
     sr_message_append(&task->request, request);
     sr_buf_append(&task->client, call->client.data, call->client.size);
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);

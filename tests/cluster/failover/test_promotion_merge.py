@@ -240,20 +240,25 @@ def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
     assert [is_valid(site.standbys[0], token) for token in tokens] == [False, False, True]
 
 
-def test_the_command_rejects_a_certificate_that_the_backups_revoke(site):
-    cluster = site.cluster
+@pytest.mark.parametrize("revoked", ["failover", "approver"])
+def test_the_source_rejects_a_certificate_that_the_backups_revoke(site, revoked):
+    cluster, [standby] = site.cluster, site.standbys
     site.run()
     stop_standbys(site)
-    cluster.pki.make("revoke", cluster.pki.path("failover.crt"))
-    cluster.nodes = [site.first, *site.standbys]  # the new configuration must have the same members
+    failover.second_certificate(cluster)
+    cluster.pki.make("revoke", cluster.pki.path(f"{revoked}.crt"))
+    cluster.nodes = [site.first, standby]  # the new configuration must have the same members
     reload(site.first, {"client.tls.crl": cluster.pki.path("ca.crl")})
     cluster.nodes = [site.first]
     cluster.wait_revoked()
     back_up_changes(cluster)
     site.first.kill()
     start_standbys(site)
-    assert "has been revoked" in dry_run(site)["obstacle"] and "has been revoked" in promote(site).stderr
-    assert not failover.step(site.standbys[0], "Status").detached
+    with pytest.raises(grpc.RpcError, match="certificate has been revoked"):  # its holder need not use the command
+        failover.call(standby, "Detach", failover.new_decision([standby]), approver="approver")
+    if revoked == "failover":
+        assert "has been revoked" in dry_run(site)["obstacle"] and "has been revoked" in promote(site).stderr
+    assert not failover.step(standby, "Status").detached
 
 
 def test_a_loss_after_the_consent_is_reported(site):
