@@ -281,6 +281,8 @@ enum sr_grpc_code {
       "see `strongroom backup status`")                                                            \
     X(NO_REMAINDER, NOT_FOUND,                                                                     \
       "strongroom: cluster_id: no target has a remainder of this cluster")                         \
+    X(HOLDS_CHANGED, FAILED_PRECONDITION,                                                          \
+      "strongroom: hold_digest: the legal holds have changed: review them again")                  \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

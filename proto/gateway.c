@@ -210,7 +210,7 @@ static const struct sr_gateway_method methods[] = {
     OWN("backup/create", "Backup/Create", backup_create, backup_create),
     OWN("backup/remove-target", "Backup/RemoveTarget", backup_remove_target, backup_remove_target),
     OWN("backup/witnesses", "Backup/Witnesses", backup_witnesses, backup_witnesses),
-    OWN("backup/record-merge", "Backup/RecordMerge", backup_record_merge, backup_record_merge),
+    OWN("backup/record-merge", "Backup/RecordMerge", backup_record_merge, policy_change),
     OWN("backup/discard", "Backup/Discard", backup_discard, policy_change),
     OWN("encryption/list", "Encryption/List", key_list, key_list),
     OWN("encryption/rotate", "Encryption/Rotate", key_rotate, key_list),

@@ -11,6 +11,8 @@ struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *act
         return (struct sr_action_kind){"policy", "weaken the policy"};
     case SR_ACTION_KIND(DISCARD):
         return (struct sr_action_kind){"discard", "discard the remainder of a superseded cluster"};
+    case SR_ACTION_KIND(MERGE):
+        return (struct sr_action_kind){"merge", "finish the merge of a superseded cluster"};
     case SR_ACTION_KIND(DROP_INDEX):
         return (struct sr_action_kind){"drop", "drop a unique index"};
     case SR_ACTION_KIND(RELEASE_HOLD):
@@ -29,6 +31,10 @@ void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct
     switch (action->kind_case) {
     case SR_ACTION_KIND(DISCARD):
         sr_buf_append_u64(out, action->discard->cluster_id);
+        break;
+    case SR_ACTION_KIND(MERGE):
+        sr_buf_append_u64(out, action->merge->cluster_id);
+        sr_buf_append_text(out, action->merge->target);
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         sr_buf_append_text(out, action->drop_index);

@@ -15,5 +15,5 @@ strongroom_library(sr_state
         auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
         erasure/due.c erasure/resolve.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c
-        policy/dictionaries.c policy/discard.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
+        policy/dictionaries.c policy/discard.c policy/merge_action.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

@@ -6,13 +6,15 @@
  * The running cluster cannot decrypt those backups, so an operator with a recovery key merges them:
  *
  * 1. Wait until the target has all of the running cluster's control rows, and read them there.
- * 2. Read the rows of each remainder, and translate the newer ones into calls (merge_changes.h).
+ * 2. Read the rows of each remainder, or of an old member's disk, and translate the newer ones into
+ * calls (merge_changes.h).
  * 3. Print the changes and each unverified signer (merge_signers.h), and get the operator's consent
  * to exactly that list.
  * 4. Make the calls, record the merge, request the erasures, and wait for the witnesses.
  *
- * The merge is recorded only after every hold is placed, because that lets erasures continue. The
- * remainder is read until it is discarded, so the command can be repeated after any failure.
+ * The merge is recorded only after every hold is placed, because that lets erasures continue
+ * (storage/state/policy/merge_action.h). The remainder is read until it is discarded, so the
+ * command can be repeated after any failure.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,6 +25,7 @@
 #include "client/cli/access/merge_signers.h"
 #include "client/cli/access/witness.h"
 #include "client/cli/backup/source.h"
+#include "client/cli/offline/disk_rows.h"
 #include "client/cli/policy/policy.h"
 #include "client/cli/util/consent.h"
 #include "client/cli/util/progress.h"
@@ -45,9 +48,11 @@ struct merge {
     struct remainder {
         uint64_t cluster_id;
         struct sr_fetched_backups fetched;
-        bool is_verified; /* its signer is known */
+        bool is_verified;    /* its signer is known */
+        uint64_t pending_id; /* of the action that finishes its merge; 0: none is needed */
     } remainders[SR_SUPERSEDED_MAX];
     size_t remainder_count;
+    bool is_of_disk; /* the only remainder is a data directory, and has no digests */
     struct sr_buf own_rows, other_rows;
     struct merge_changes changes;
     size_t rejected; /* the changes that the server has rejected */
@@ -202,6 +207,27 @@ static int read_remainders(struct merge *merge)
         output_result(json, "Read the backups of cluster %016" PRIx64 ", signed by %s.\n",
                       remainder->cluster_id, remainder->fetched.fingerprint);
     }
+    return EXIT_DONE;
+}
+
+/* Only a member's master key can have written the directory, so it needs no signer. */
+static int read_disk(struct merge *merge, const char *path)
+{
+    Strongroom__Generation generation;
+    struct sr_err err = {0};
+    progress_show("reading the users, holds, and erasures in %s", path);
+    if (disk_rows_read(command_config(merge->ctx), path, merge->status->generation, &generation,
+                       &merge->other_rows, &err) != SR_OK) {
+        return output_failure(merge->ctx->command, EXIT_FAILED,
+                              "specify the directory of a stopped member of a superseded cluster, "
+                              "and its configuration with --config",
+                              "%s", err.text);
+    }
+    merge->remainders[0] =
+        (struct remainder){.cluster_id = generation.cluster_id, .is_verified = true};
+    merge->remainder_count = 1;
+    output_result(cluster_json("source", generation.cluster_id),
+                  "Read a data directory of cluster %016" PRIx64 ".\n", generation.cluster_id);
     return EXIT_DONE;
 }
 
@@ -396,22 +422,55 @@ static int make_changes(struct merge *merge, enum merge_phase first, enum merge_
     return code;
 }
 
-/* The digests are of the backups that were read, so one that was stored since stays unread. */
+/* Requests that erasures continue, and that the revocations take effect. The digests are of the
+ * backups that were read, so one that was stored since stays unread. */
 static void record_merge(struct merge *merge, struct remainder *remainder)
 {
     ProtobufCBinaryData digests[SR_NEWEST_BACKUPS_MAX];
-    Strongroom__BackupMerged merged = STRONGROOM__BACKUP_MERGED__INIT;
+    Strongroom__V1__PendingMerge action = STRONGROOM__V1__PENDING_MERGE__INIT;
     Strongroom__V1__BackupRecordMergeRequest request =
         STRONGROOM__V1__BACKUP_RECORD_MERGE_REQUEST__INIT;
     for (size_t i = 0; i < remainder->fetched.digest_count; i++) {
         digests[i] = (ProtobufCBinaryData){SR_SHA256_BYTES, remainder->fetched.digests[i]};
     }
-    merged.cluster_id = remainder->cluster_id;
-    merged.manifest_sha256 = digests;
-    merged.n_manifest_sha256 = remainder->fetched.digest_count;
-    request.merged = &merged;
-    command_call(merge->ctx, BACKUP_SERVICE "RecordMerge", REMOTE_IDEMPOTENT, &request.base,
-                 &strongroom__v1__backup_record_merge_response__descriptor);
+    action.cluster_id = remainder->cluster_id;
+    action.target = merge->is_of_disk ? action.target : merge->target->name;
+    action.manifest_sha256 = digests;
+    action.n_manifest_sha256 = remainder->fetched.digest_count;
+    action.revocations = (void *)merge->changes.revocations.data;
+    action.n_revocations = merge->changes.revocations.size / sizeof(uint64_t);
+    if (action.n_revocations > SR_REVOKED_PER_COMMAND_MAX) {
+        output_warning("one merge carries over %d of the %zu revocations: repeat the command when "
+                       "this one is finished",
+                       SR_REVOKED_PER_COMMAND_MAX, action.n_revocations);
+        action.n_revocations = SR_REVOKED_PER_COMMAND_MAX;
+        action.n_manifest_sha256 = 0; /* the remainder stays unread until then */
+    }
+    request.merge = &action;
+    const Strongroom__V1__PolicyChangeResponse *response =
+        command_call(merge->ctx, BACKUP_SERVICE "RecordMerge", REMOTE_IDEMPOTENT, &request.base,
+                     &strongroom__v1__policy_change_response__descriptor);
+    remainder->pending_id = response->pending_id;
+}
+
+static void print_merged(const struct merge *merge, const struct remainder *remainder)
+{
+    uint64_t id = remainder->cluster_id;
+    json_t *json = cluster_json("merged", id);
+    json_object_set_new(json, "pending_id", json_integer((json_int_t)remainder->pending_id));
+    output_result(json, "Merged the changes of access of cluster %016" PRIx64 ".\n", id);
+    if (remainder->pending_id != 0) {
+        output_result(NULL,
+                      "Revocations and erasures wait until the grace period ends, or a second "
+                      "administrator runs `strongroom pending confirm %" PRIu64 "`.\n",
+                      remainder->pending_id);
+    }
+    if (!merge->is_of_disk) {
+        output_result(NULL,
+                      "The records of its remainder stay until `strongroom backup discard "
+                      "%016" PRIx64 "`.\n",
+                      id);
+    }
 }
 
 static int carry_out(struct merge *merge)
@@ -430,12 +489,7 @@ static int carry_out(struct merge *merge)
             merge->rejected);
     }
     for (size_t i = 0; code == EXIT_DONE && i < merge->remainder_count; i++) {
-        uint64_t id = merge->remainders[i].cluster_id;
-        output_result(cluster_json("merged", id),
-                      "Merged the changes of access of cluster %016" PRIx64
-                      ". The records of its remainder stay until "
-                      "`strongroom backup discard %016" PRIx64 "`.\n",
-                      id, id);
+        print_merged(merge, &merge->remainders[i]);
     }
     return code;
 }
@@ -449,18 +503,28 @@ static int merge_access(struct command_context *ctx)
     if (source_parse(ctx, &source) != EXIT_DONE) {
         return EXIT_USAGE;
     }
+    const char *disk = option_text(ctx, "--data-dir", NULL);
+    if ((disk != NULL) != option_is_set(ctx, "--config")) {
+        return command_usage(ctx, "--data-dir and --config must be used together");
+    }
     merge.remote = command_remote(ctx);
+    merge.is_of_disk = disk != NULL;
     int code = find_remainders(&merge, source.flags.url);
-    if (code == EXIT_DONE && merge.remainder_count == 0) {
+    if (merge.target == NULL) {
+        return code;
+    }
+    if (disk == NULL && merge.remainder_count == 0) {
         output_result(
             json_pack("{ss}", "type", "nothing"),
             "There is nothing to merge: the cluster has found no remainder at target %s.\n",
             merge.target->name);
         return EXIT_DONE;
     }
-    code = code == EXIT_DONE ? open_target(&merge, &source) : code;
+    code = open_target(&merge, &source);
     code = code == EXIT_DONE ? read_own_rows(&merge) : code;
-    code = code == EXIT_DONE ? read_remainders(&merge) : code;
+    if (code == EXIT_DONE) {
+        code = disk != NULL ? read_disk(&merge, disk) : read_remainders(&merge);
+    }
     code = code == EXIT_DONE ? list_changes(&merge) : code;
     code = code == EXIT_DONE ? get_consent(&merge) : code;
     return code == EXIT_DONE ? carry_out(&merge) : code;
@@ -470,6 +534,9 @@ static const struct command_option merge_options[] = {
     OPTION("--from URL", "the backup target that has the remainder", .is_required = true),
     OPTION("--recovery-key FILE", "a private key that decrypts the backups of both clusters",
            .is_required = true),
+    OPTION("--data-dir DIR", "merge from this directory of an old member instead; the running "
+                             "cluster's own backups are still read at --from"),
+    OPTION("--config FILE", "the configuration of that member, for its master key"),
     OPTION("--accept DIGEST", "make the changes that an earlier run has printed with this digest"),
     {0}};
 
@@ -478,11 +545,12 @@ const struct command access_merge_commands[] = {
         "access merge", "", merge_access,
         "carry over the changes of access that a takeover has missed",
         "Reads the backups of superseded clusters at a target, and repeats their later legal "
-        "holds, erasures, policy, and removals of access in the running cluster. A changed "
+        "holds, erasures, revocations, policy, and removals of access in the running cluster. A "
+        "changed "
         "password is replaced with a random one. Other changes, such as new users, are only "
         "listed. If the signer of the backups cannot be verified, the command reports that, and "
         "needs your consent even without changes.\n"
-        "Erasures wait until this command or `strongroom backup discard` has run. It is safe "
-        "to repeat.",
+        "The merge ends with a pending action. Until that or `strongroom backup discard` is "
+        "carried out, erasures and the merged revocations wait. The command is safe to repeat.",
         merge_options, s3_options, REMOTE_OPTIONS),
     {0}};

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/hex.h"
 #include "client/cli/auth/auth.h"
 #include "proto/erasure.pb-c.h"
@@ -145,6 +146,9 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
     switch (action->kind_case) {
     case SR_ACTION_KIND(DISCARD):
         append_id(text, ": ", action->discard->cluster_id);
+        break;
+    case SR_ACTION_KIND(MERGE):
+        append_id(text, ": ", action->merge->cluster_id);
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         append_name(text, ": ", sr_bytes_of(action->drop_index));
@@ -435,6 +439,16 @@ static void merge_hold(const struct difference *difference)
     }
 }
 
+/* A tombstone only shows that the other cluster's list was full. */
+static void merge_revocation(const struct difference *difference)
+{
+    if (difference->other != NULL) {
+        uint64_t id = difference->other->revocation;
+        sr_buf_append(&difference->changes->revocations, &id, sizeof(id));
+        add(difference, MERGE_REVOKE, "add", NULL, NULL);
+    }
+}
+
 /* Whether the other cluster has carried out the own @action. That leaves a tombstone too. */
 static bool was_carried_out(const struct difference *difference,
                             const Strongroom__V1__PendingAction *action)
@@ -554,6 +568,9 @@ static void translate(const struct difference *difference)
     case SR_CONTROL_KIND(HOLD):
         merge_hold(difference);
         break;
+    case SR_CONTROL_KIND(REVOCATION):
+        merge_revocation(difference);
+        break;
     case SR_CONTROL_KIND(PENDING):
         merge_pending(difference);
         break;
@@ -586,6 +603,7 @@ static int compare_row(struct merge_changes *changes, const struct sr_control_ro
     if (has_value(row)) {
         SR_TRY(sr_control_value_unpack(row, &arena, &other_value, err));
     }
+    sr_check(own_value != NULL || other_value != NULL);
     translate(&(struct difference){.changes = changes,
                                    .arena = &arena,
                                    .row = row,
@@ -626,5 +644,6 @@ void merge_changes_close(struct merge_changes *changes)
     sr_control_index_close(&changes->newer);
     sr_buf_close(&changes->list);
     sr_buf_close(&changes->erased_ids);
+    sr_buf_close(&changes->revocations);
     sr_buf_wipe(&changes->newer_rows);
 }

@@ -20,13 +20,14 @@ enum merge_phase {
     MERGE_PROTECT,   /* holds and cancellations, which must precede anything irreversible */
     MERGE_RESTRICT,  /* users, roles, and releases of holds */
     MERGE_CONFIGURE, /* the policy and authentication, which can end the caller's own permissions */
+    MERGE_REVOKE,    /* has no call of its own: the record of the merge carries the revocations */
     MERGE_ERASE,     /* erasures, which the server may reject until the merge is recorded */
     MERGE_LIST_ONLY  /* has no call */
 };
 
 struct merge_change {
     enum merge_phase phase;
-    const char *method;        /* static; NULL if it is only listed */
+    const char *method;        /* static; NULL if it has no call */
     ProtobufCMessage *request; /* likewise NULL */
     struct sr_buf text;        /* escaped and terminated; the same if the command is repeated */
     const struct sr_control_row *row; /* that causes it */
@@ -34,8 +35,9 @@ struct merge_change {
 
 /* Zero it first, and close it. It borrows from the list of own rows. */
 struct merge_changes {
-    struct sr_buf list;       /* of struct merge_change */
-    struct sr_buf erased_ids; /* sorted subject IDs, for merge_changes_add_erasure */
+    struct sr_buf list;        /* of struct merge_change */
+    struct sr_buf erased_ids;  /* sorted subject IDs, for merge_changes_add_erasure */
+    struct sr_buf revocations; /* the uint64_t IDs of the changes in MERGE_REVOKE */
 
     const char *caller; /* the user whose password must stay; NULL: none */
     struct sr_buf newer_rows;

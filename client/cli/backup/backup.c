@@ -159,12 +159,12 @@ static int discard_remainder(struct command_context *ctx)
     if (!text_to_id(ctx->args[0], &id) || id == 0) {
         return command_usage(ctx, "%s: must be up to 16 hexadecimal digits", ctx->args[0]);
     }
-    int code = discard_get_consent(ctx, (uint64_t)id);
+    Strongroom__V1__BackupDiscardRequest request = STRONGROOM__V1__BACKUP_DISCARD_REQUEST__INIT;
+    request.cluster_id = (uint64_t)id;
+    int code = discard_get_consent(ctx, request.cluster_id, &request.hold_digest);
     if (code != EXIT_DONE) {
         return code;
     }
-    Strongroom__V1__BackupDiscardRequest request = STRONGROOM__V1__BACKUP_DISCARD_REQUEST__INIT;
-    request.cluster_id = (uint64_t)id;
     const Strongroom__V1__PolicyChangeResponse *response =
         command_call(ctx, "/strongroom.v1.Backup/Discard", REMOTE_CHANGE, &request.base,
                      &strongroom__v1__policy_change_response__descriptor);
@@ -239,8 +239,8 @@ const struct command backup_commands[] = {
             "complete. Subjects that this cluster lacks then become unreadable. Its backups expire "
             "like this cluster's own.\n"
             "First run `strongroom access merge`, and copy the records that you need from a "
-            "rehearsal. If subjects with a legal hold have no records in this cluster, the command "
-            "lists them, and needs your consent.",
+            "rehearsal. If there are legal holds, or the remainder is unread, the command needs "
+            "your consent. A new hold cancels the pending action.",
             OPTIONS(ACCEPT_OPTION), REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",
             "Removes a target from the catalog, which holds at most 8. Remove it from all "

@@ -10,14 +10,18 @@
 #include "client/cli/backup/discard_losses.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/erasure/hold.h"
+#include "client/cli/policy/policy.h"
 #include "client/cli/util/consent.h"
 #include "client/cli/util/progress.h"
+#include "proto/backup_service.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/message.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/control/values.h"
 
 #define BATCH_HOLDS      256 /* about as many subjects as one page of Resolve passes */
@@ -151,15 +155,42 @@ static void list_losses(const struct held_subjects *held, uint64_t cluster_id,
         losses_add(losses, NULL, "%zu more held subjects have no records here, %zu in total",
                    count - PRINTED_MAX, count);
     }
+    if (held->count > count) {
+        losses_add(losses, NULL,
+                   "%zu held subjects have records here: any further ones that only cluster "
+                   "%016" PRIx64 " has become unreadable",
+                   held->count - count, cluster_id);
+    }
 }
 
-int discard_get_consent(struct command_context *ctx, uint64_t cluster_id)
+/* Whether any target has an unread remainder of @cluster_id. */
+static bool is_unread(struct command_context *ctx, uint64_t cluster_id)
+{
+    Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
+    const Strongroom__V1__BackupStatusResponse *status =
+        command_call(ctx, "/strongroom.v1.Backup/Status", REMOTE_READ, &request.base,
+                     &strongroom__v1__backup_status_response__descriptor);
+    const Strongroom__BackupCatalog *catalog = status->catalog;
+    for (size_t i = 0; catalog != NULL && i < catalog->n_superseded; i++) {
+        if (catalog->superseded[i]->cluster_id == cluster_id &&
+            sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int discard_get_consent(struct command_context *ctx, uint64_t cluster_id, uint64_t *ret_hold_digest)
 {
     static const struct consent_wording wording = {
         .action = "discard", .noun = "losses", .advice = "To give up those records, add"};
     SR_AUTO(held_subjects_close) struct held_subjects held = {0};
     SR_AUTO(losses_close) struct losses losses = {0};
-    if (!hold_each(command_remote(ctx), add_hold, &held, &ctx->err)) {
+    /* The digest is read first, so the server rejects it if the list below lacks a hold. */
+    const Strongroom__V1__PolicyGetResponse *policy =
+        policy_fetch(command_remote(ctx), false, &ctx->err);
+    *ret_hold_digest = policy != NULL ? policy->state->hold_digest : 0;
+    if (policy == NULL || !hold_each(&ctx->remote, add_hold, &held, &ctx->err)) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
     for (size_t first = 0; first < held.count; first += BATCH_HOLDS) {
@@ -170,9 +201,18 @@ int discard_get_consent(struct command_context *ctx, uint64_t cluster_id)
     progress_clear();
     list_losses(&held, cluster_id, &losses);
     if (losses.count > 0) {
+        char digest[2 * sizeof(*ret_hold_digest) + 1];
+        (void)snprintf(digest, sizeof(digest), "%016" PRIx64, *ret_hold_digest);
+        losses_add_unprinted(&losses, digest); /* so the consent is to exactly these holds */
         output_warning("first copy the records of these subjects from a rehearsal: `strongroom "
                        "backup restore --rehearsal --cluster %016" PRIx64 "`",
                        cluster_id);
+    }
+    if (is_unread(ctx, cluster_id)) {
+        losses_add(&losses, "to keep them, first run `strongroom access merge`",
+                   "the backups of cluster %016" PRIx64
+                   " are unread: their legal holds and other changes of access are lost",
+                   cluster_id);
     }
     if (losses_get_consent_as(&losses, &wording, option_text(ctx, "--accept", NULL), &ctx->err) !=
         SR_OK) {

@@ -78,19 +78,38 @@ static int check_not_last_copy(struct rebuild *rebuild)
                       rebuild->config->data_dir, path);
 }
 
-static bool is_superseded(const char *path, const Members *members)
+/* Returns the cluster that the directory @path belongs to; 0: it is unreadable. */
+static uint64_t cluster_of(const char *path)
 {
     struct sr_datadir dir = {.lock_fd = -1};
-    bool is_found = false;
+    uint64_t cluster_id = 0;
     (void)snprintf(dir.path, sizeof(dir.path), "%s", path);
     if (sr_datadir_identity(path, &dir.cluster_id, &dir.member_id, NULL) == SR_OK &&
         sr_datadir_read_lineage(&dir, NULL) == SR_OK) {
-        for (size_t i = 0; i < members->n_predecessors; i++) {
-            is_found = is_found || members->predecessors[i] == dir.current_cluster_id;
-        }
+        cluster_id = dir.current_cluster_id;
     }
     sr_datadir_close(&dir);
-    return is_found;
+    return cluster_id;
+}
+
+/* Nothing is merged here. That needs a recovery key, and an attacker may have had the old cluster.
+ */
+static void warn_of_lost_changes(const char *path, const Members *members)
+{
+    uint64_t cluster_id = cluster_of(path);
+    for (size_t i = 0; i < members->n_predecessors; i++) {
+        if (members->predecessors[i] == cluster_id) {
+            output_warning(
+                "it is from before a failover, and may have writes that the cluster lacks: run "
+                "`strongroom node export-lost --data-dir %s` before you delete it",
+                path);
+        }
+    }
+    if (cluster_id != 0 && members->header != NULL && cluster_id != members->header->cluster_id) {
+        output_warning("it may have changes of access that were never witnessed: run `strongroom "
+                       "access merge` with `--data-dir %s` before you delete it",
+                       path);
+    }
 }
 
 static int move_aside(struct rebuild *rebuild, const Members *members)
@@ -100,12 +119,7 @@ static int move_aside(struct rebuild *rebuild, const Members *members)
     if (aside[0] != 0) {
         output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
                       rebuild->destination.path, aside);
-        if (is_superseded(aside, members)) {
-            output_warning(
-                "it is from before a failover, and may have writes that the cluster lacks: run "
-                "`strongroom node export-lost --data-dir %s` before you delete it",
-                aside);
-        }
+        warn_of_lost_changes(aside, members);
     }
     return SR_OK;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements `strongroom pending`, which lists, confirms, and cancels the actions that wait for the
- * grace period: policies, discards of remainders, releases of holds, purges, and erasures. An
- * erasure's ID is its subject.
+ * grace period: policies, merges and discards of remainders, releases of holds, purges, and
+ * erasures. An erasure's ID is its subject.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -56,6 +56,24 @@ static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *
                   discard->cluster_id, discard->revision);
 }
 
+static void print_merge(json_t *object, const Strongroom__V1__PendingMerge *merge)
+{
+    json_t *revocations = json_array();
+    json_object_set_new(object, "cluster", sr_json_id(merge->cluster_id));
+    sr_json_set_text(object, "target", merge->target);
+    if (merge->n_manifest_sha256 > 0) {
+        output_result(NULL,
+                      "- the wait for the legal holds of cluster %016" PRIx64
+                      ": check with `strongroom access merge` that none is missing\n",
+                      merge->cluster_id);
+    }
+    for (size_t i = 0; i < merge->n_revocations; i++) {
+        json_array_append_new(revocations, sr_json_id(merge->revocations[i]));
+        output_result(NULL, "+ certificate revocation %016" PRIx64 "\n", merge->revocations[i]);
+    }
+    json_object_set_new(object, "revocations", revocations);
+}
+
 static bool print_policy(json_t *object, const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PolicyApplyRequest *request, struct sr_err *err)
 {
@@ -83,6 +101,9 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
         break;
     case SR_ACTION_KIND(DISCARD):
         print_discard(object, action->discard);
+        break;
+    case SR_ACTION_KIND(MERGE):
+        print_merge(object, action->merge);
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         text_to_json(object, "index", strongroom_text(action->drop_index));
@@ -167,7 +188,8 @@ static int cancel(struct command_context *ctx)
 
 const struct command pending_commands[] = {
     GROUP("pending", "list, confirm, and cancel the actions that wait for the grace period",
-          "A policy that weakens protection, the discarding of a remainder, the release of a legal "
+          "A policy that weakens protection, the merge or discard of a remainder, the release of a "
+          "legal "
           "hold, a purge, and the destruction of a "
           "subject's key wait for erasure.grace_period, or for a second administrator."),
     COMMAND(

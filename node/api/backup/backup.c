@@ -19,6 +19,7 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/policy/merge_action.h"
 
 /* Fails @call if the cluster is a rehearsal. */
 static bool is_rehearsal(struct sr_api *api, struct sr_call *call)
@@ -172,22 +173,23 @@ static void handle_witnesses(struct sr_api *api, struct sr_call *call, ProtobufC
 
 static void handle_record_merge(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    Strongroom__BackupMerged *merged =
-        ((Strongroom__V1__BackupRecordMergeRequest *)message)->merged;
-    if (merged == NULL || merged->n_manifest_sha256 > SR_NEWEST_BACKUPS_MAX) {
+    Strongroom__V1__PendingMerge *merge =
+        ((Strongroom__V1__BackupRecordMergeRequest *)message)->merge;
+    if (merge == NULL || !sr_merge_action_is_valid(merge)) {
         sr_call_fail_api(call, SR_API_BACKUP_INVALID);
-        return;
+    } else {
+        api_policy_propose(api, call, SR_POLICY_CHANGE(MERGE, merge, merge));
     }
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MERGED, merged, merged);
-    Strongroom__Command command = SR_COMMAND(BACKUP, backup, &change);
-    api_propose(api, call, &command);
 }
 
 static void handle_discard(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    uint64_t cluster_id = ((const Strongroom__V1__BackupDiscardRequest *)message)->cluster_id;
+    const Strongroom__V1__BackupDiscardRequest *request = (const void *)message;
+    Strongroom__V1__DiscardRemainder discard = STRONGROOM__V1__DISCARD_REMAINDER__INIT;
+    discard.cluster_id = request->cluster_id;
+    discard.hold_digest = request->hold_digest;
     if (!is_rehearsal(api, call)) {
-        api_policy_propose(api, call, SR_POLICY_CHANGE(DISCARD, discard, cluster_id));
+        api_policy_propose(api, call, SR_POLICY_CHANGE(DISCARD, discard, &discard));
     }
 }
 
@@ -202,7 +204,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Backup/Witnesses", &strongroom__v1__backup_witnesses_request__descriptor,
      handle_witnesses, .flags = OPEN | LINEARIZABLE},
     {"/strongroom.v1.Backup/RecordMerge", &strongroom__v1__backup_record_merge_request__descriptor,
-     handle_record_merge, .flags = ADMIN_ONLY, .audit_name = "backup.merged"},
+     handle_record_merge, .flags = ADMIN_ONLY, .audit_name = "policy.merge"},
     {"/strongroom.v1.Backup/Discard", &strongroom__v1__backup_discard_request__descriptor,
      handle_discard, .flags = ADMIN_ONLY, .audit_name = "policy.discard"},
     {0},

@@ -241,23 +241,6 @@ bool sr_apply_may_lack_holds(struct sr_store *store)
     return policy != NULL && sr_backup_may_lack_holds(membership, catalog, policy->backup);
 }
 
-static int apply_merged(struct sr_store *store, const Strongroom__BackupMerged *merged,
-                        enum sr_api_error *ret_error, struct sr_err *err)
-{
-    bool is_valid = merged->cluster_id != 0 && merged->n_manifest_sha256 > 0 &&
-                    merged->n_manifest_sha256 <= SR_NEWEST_BACKUPS_MAX;
-    SR_AUTO_PTR(sr_free) struct sr_inherited *added = sr_zalloc(sizeof(*added));
-    for (size_t i = 0; is_valid && i < merged->n_manifest_sha256; i++) {
-        is_valid = merged->manifest_sha256[i].len == SR_SHA256_BYTES;
-        sr_inherited_add(added, merged->cluster_id, sr_bytes_from(merged->manifest_sha256[i]),
-                         false);
-    }
-    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL ? SR_API_BACKUP_NO_CATALOG
-                 : is_valid                                       ? SR_API_NONE
-                                                                  : SR_API_BACKUP_INVALID;
-    return *ret_error == SR_API_NONE ? sr_backup_inherit(store, added, false, err) : SR_OK;
-}
-
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
@@ -272,9 +255,6 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
             sr_secret_wipe(secret.data, secret.len);
         }
         return status;
-    }
-    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_MERGED) {
-        return apply_merged(store, command->merged, ret_error, err);
     }
     return apply_other(store, hash, command, ret_error, err);
 }

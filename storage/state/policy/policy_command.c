@@ -21,6 +21,7 @@
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/discard.h"
 #include "storage/state/policy/hold_command.h"
+#include "storage/state/policy/merge_action.h"
 #include "storage/state/policy/policy_effects.h"
 #include "storage/state/policy/revocations.h"
 
@@ -107,6 +108,9 @@ static void describe_action(const struct step *step, const char *operation,
     case SR_ACTION_KIND(DISCARD):
         sr_discard_describe(step->store, action->discard);
         break;
+    case SR_ACTION_KIND(MERGE):
+        sr_merge_action_describe(step->store, action->merge);
+        break;
     case SR_ACTION_KIND(POLICY): /* the caller adds its differences, which can need more entries */
     default:
         break;
@@ -185,6 +189,13 @@ static int run_policy(struct step *step, const Strongroom__V1__PendingAction *ac
     return describe_version(step, operation);
 }
 
+static int run_merge(struct step *step, const Strongroom__V1__PendingMerge *merge)
+{
+    (void)sr_revocations_add(&step->next, merge->revocations, merge->n_revocations);
+    step->revoked = step->next.revoked;
+    return sr_merge_action_inherit(step->store, merge, step->err);
+}
+
 /* The state may have changed since the request, so this can set step->error. */
 static int carry_out(struct step *step, const Strongroom__V1__PendingAction *action,
                      const char *operation)
@@ -196,6 +207,8 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
         return run_policy(step, action, operation);
     case SR_ACTION_KIND(DISCARD):
         return sr_discard_run(step->store, action->discard, step->err);
+    case SR_ACTION_KIND(MERGE):
+        return run_merge(step, action->merge);
     case SR_ACTION_KIND(DROP_INDEX):
         step->error = sr_index_drop(step->indexes, action->drop_index);
         return SR_OK;
@@ -409,8 +422,22 @@ static int remove_dictionary(struct step *step,
     return SR_OK;
 }
 
+/* A remainder can have the only keys of the newly held subject, and the requester of its discard
+ * has not considered that. */
+static void cancel_discards(struct step *step, struct sr_audit_description *description)
+{
+    for (size_t i = step->next.n_pending; i-- > 0;) {
+        const Strongroom__V1__PendingAction *action = step->next.pending[i];
+        if (action->kind_case == SR_ACTION_KIND(DISCARD)) {
+            sr_pending_remove(&step->pending, action);
+            sr_audit_detail(description, "canceled_action", "%" PRIu64, action->id);
+        }
+    }
+}
+
 static int place_hold(struct step *step, Strongroom__V1__HoldRequest *request)
 {
+    bool is_new = sr_hold_set_get(step->holds.edit.holds, sr_bytes_from(request->subject)) == NULL;
     SR_TRY(sr_hold_place(&step->holds, step->command, requester_of(step), step->err));
     Strongroom__V1__PendingAction of_subject = SR_ACTION(RELEASE_HOLD, release_hold, request);
     const Strongroom__V1__PendingAction *release = sr_pending_like(&step->pending, &of_subject);
@@ -419,6 +446,9 @@ static int place_hold(struct step *step, Strongroom__V1__HoldRequest *request)
     if (release != NULL && step->error == SR_API_NONE) {
         sr_pending_remove(&step->pending, release);
         sr_audit_detail(description, "canceled_action", "%" PRIu64, release->id);
+    }
+    if (is_new && step->error == SR_API_NONE) {
+        cancel_discards(step, description);
     }
     return SR_OK;
 }
@@ -465,11 +495,14 @@ static int request_purge(struct step *step, const Strongroom__V1__PurgeRequest *
     return request_named(step, "policy.purge", SR_ACTION(PURGE, purge, &step->purge));
 }
 
-static int request_discard(struct step *step, uint64_t cluster_id)
+static int request_discard(struct step *step, const Strongroom__V1__DiscardRemainder *request)
 {
     struct sr_audit_description *description = name_entry(step, "policy.discard");
-    step->error = sr_discard_select(step->store, cluster_id, &step->discard);
+    step->error = sr_discard_select(step->store, request->cluster_id, &step->discard);
     sr_discard_describe(step->store, &step->discard.action);
+    if (step->error == SR_API_NONE && request->hold_digest != step->next.hold_digest) {
+        step->error = SR_API_HOLDS_CHANGED;
+    }
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
@@ -485,6 +518,35 @@ static int request_discard(struct step *step, uint64_t cluster_id)
         step->pending_id = earlier->id;
     } else if (step->current->erasure.grace_period_ms == 0) {
         return sr_discard_run(step->store, wanted.discard, step->err);
+    } else {
+        (void)add_action(step, wanted);
+    }
+    sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
+    return SR_OK;
+}
+
+static int request_merge(struct step *step, Strongroom__V1__PendingMerge *merge)
+{
+    struct sr_audit_description *description = name_entry(step, "policy.merge");
+    if (!sr_merge_action_is_valid(merge)) {
+        step->error = SR_API_BACKUP_INVALID;
+        return SR_OK;
+    }
+    sr_merge_action_describe(step->store, merge);
+    if (!sr_merge_action_has_effect(step->store, &step->next, merge)) {
+        return SR_OK; /* the command was repeated */
+    }
+    Strongroom__V1__PendingAction wanted = SR_ACTION(MERGE, merge, merge);
+    const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
+    if (earlier != NULL && !sr_merge_action_equals(earlier->merge, merge)) {
+        sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
+        sr_pending_remove(&step->pending, earlier);
+        earlier = NULL;
+    }
+    if (earlier != NULL) {
+        step->pending_id = earlier->id;
+    } else if (step->current->erasure.grace_period_ms == 0) {
+        return run_merge(step, merge);
     } else {
         (void)add_action(step, wanted);
     }
@@ -559,6 +621,8 @@ static int dispatch(struct step *step)
         return request_purge(step, change->purge);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DISCARD) {
         return request_discard(step, change->discard);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_MERGE) {
+        return request_merge(step, change->merge);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         return apply_elapse(step, change->elapse);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADD_DICTIONARY) {

@@ -15,6 +15,7 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/index/extract.h"
+#include "storage/state/policy/merge_action.h"
 
 enum { CACHED_VERSION };
 
@@ -42,6 +43,8 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
                are_valid(action->policy->settings, action->policy->n_settings);
     case SR_ACTION_KIND(DISCARD):
         return action->discard->n_manifest_sha256 > 0;
+    case SR_ACTION_KIND(MERGE):
+        return sr_merge_action_is_valid(action->merge);
     case SR_ACTION_KIND(DROP_INDEX):
         return action->drop_index[0] != 0;
     case SR_ACTION_KIND(RELEASE_HOLD):

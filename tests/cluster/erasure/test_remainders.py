@@ -3,17 +3,20 @@
 
 import shutil
 
+import grpc
 import pytest
 
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, hidden, hide, holds, run
 from harness.backup.recover import RecoverySource, backdate, move, recover
-from harness.backup.remainders import MAY_LACK_HOLDS, discard, superseded, targets, wait_inherited, wait_remainder
+from harness.backup.remainders import (HELD_WITH_RECORDS, MAY_LACK_HOLDS, UNREAD, discard, superseded, targets, wait_inherited,
+                                       wait_remainder)
 from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import JUST_STOPPED, LATER_BACKUPS, SERVED_SINCE, UNREACHABLE_TARGET, accept_losses, digest_of, losses
 from harness.backup.witnesses import unwitnessed, wait_witnessed
 from harness.cluster import wait_for
+from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
 from harness.erasure.investigator import Investigator
 from harness.settings import reload
@@ -154,24 +157,40 @@ def test_a_discard_needs_consent_for_each_held_subject_that_the_cluster_lacks(si
         return cluster.strongroom("backup", "discard", old, *options, check=False)
 
     rejected = request()
-    assert [loss.split()[0] for loss in losses(rejected)] == ["person/2/"] and "--rehearsal" in rejected.stderr
-    stale = digest_of(rejected, "has a legal hold")
+    assert [loss.split()[0] for loss in losses(rejected)] == ["person/2/", "4"] and "--rehearsal" in rejected.stderr
+    stale = digest_of(rejected, "has a legal hold", HELD_WITH_RECORDS)
 
     run(cluster, *(f"hold place person/{number}/ --reason case" for number in range(30, 50)))
     rejected = request("--accept", stale)
-    assert len(losses(rejected)) == 21 and "21 in total" in losses(rejected)[-1] and "person/49/" not in rejected.stdout
-    stale = digest_of(rejected, "has a legal hold", "in total")
+    assert len(losses(rejected)) == 22 and "21 in total" in losses(rejected)[-2] and "person/49/" not in rejected.stdout
+    stale = digest_of(rejected, "has a legal hold", "in total", HELD_WITH_RECORDS)
 
     run(cluster, "put person/49/notes copied", "hold place person/50/ --reason case")
     changed = request("--accept", stale)
-    assert losses(changed) == losses(rejected)  # only a subject that is not printed differs
-    digest = digest_of(changed, "has a legal hold", "in total")
+    assert losses(changed)[:-1] == losses(rejected)[:-1]  # only a subject that is not printed differs
+    digest = digest_of(changed, "has a legal hold", "in total", HELD_WITH_RECORDS)
     assert superseded(cluster, old)["remainder"] == "records" and decrypts(site, b"person/2/")
 
     done = request("--accept", digest)
     assert done.returncode == 0, done.stderr
     wait_inherited(cluster, old)
     assert not decrypts(site, b"person/2/")
+
+
+def test_a_new_hold_cancels_a_pending_discard(site):
+    cluster, node = site.cluster, site.first
+    node.grace_period_ms = None
+    site.run()
+    [point, _] = add_people(site, 1, 2)
+    old = node.stored_cluster_id()
+    assert restore_new_cluster(site, "--at", str(point)).returncode == 0
+    site.start(node.backup)
+    assert discard(cluster, old)["pending_id"] == cli_json(cluster, "pending", "list")[0]["id"]
+    run(cluster, "hold place person/2/ --reason case")
+    assert cli_json(cluster, "pending", "list") == []
+
+    with node.channel() as channel, pytest.raises(grpc.RpcError, match="the legal holds have changed"):
+        channel.unary_unary("/strongroom.v1.Backup/Discard")(b"\x09" + int(old, 16).to_bytes(8, "little"))  # no hold_digest
 
 
 def copy_disk(site):
@@ -210,7 +229,7 @@ def test_an_object_with_the_name_of_the_newest_manifest_is_a_remainder(site, pla
     back_up_changes(new)
     wait_inherited(new, old)
     assert wait_remainder(new, old, "second")["remainder"] == "unread" and decrypts(site, b"person/2/", second)
-    new.change_access("backup", "discard", old)
+    discard(new, old, UNREAD, target="second")
     wait_inherited(new, old, "second")
 
 

@@ -3,9 +3,12 @@
 
 import json
 
+from harness.backup.takeover import digest_of
 from harness.cluster import wait_for
 
 MAY_LACK_HOLDS = "may have legal holds that this cluster lacks"
+UNREAD = "are unread"
+HELD_WITH_RECORDS = "held subjects have records here"
 
 
 def targets(cluster):
@@ -31,7 +34,11 @@ def wait_remainder(cluster, old, target="far"):
                     lambda: f"a remainder of cluster {old}: {superseded(cluster, old, target)}")
 
 
-def discard(cluster, old):
+def discard(cluster, old, *expected_losses, target="far"):
     """Waits for a remainder of that cluster, requests that it be discarded, and returns the command's JSON."""
-    wait_remainder(cluster, old)
-    return json.loads(cluster.change_access("backup", "discard", old, "--json", client=cluster.caller).stdout)
+    wait_remainder(cluster, old, target)
+    done = cluster.change_access("backup", "discard", old, "--json", client=cluster.caller, check=False)
+    accept = ["--accept", digest_of(done, *expected_losses)] if expected_losses else []
+    if done.returncode == 1:
+        done = cluster.change_access("backup", "discard", old, "--json", *accept, client=cluster.caller)
+    return json.loads(done.stdout.splitlines()[-1])

@@ -64,7 +64,9 @@ static void discard(struct member *leader, uint64_t cluster_id)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];
     memset(random, 0x5a, sizeof(random));
-    Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(DISCARD, discard, cluster_id);
+    Strongroom__V1__DiscardRemainder request = STRONGROOM__V1__DISCARD_REMAINDER__INIT;
+    request.cluster_id = cluster_id;
+    Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(DISCARD, discard, &request);
     change.random = (ProtobufCBinaryData){sizeof(random), random};
     Strongroom__Command command = SR_COMMAND(POLICY, policy, &change);
     member_propose_own(leader, &command);

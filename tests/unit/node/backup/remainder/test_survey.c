@@ -8,6 +8,7 @@
 
 #include "node/backup/remainder/survey.h"
 #include "proto/command.h"
+#include "storage/state/policy/merge_action.h"
 #include "tests/unit/storage/cluster_commands.h"
 
 #define OTHER UINT64_C(0x1234)
@@ -83,12 +84,12 @@ static void inherit(struct world *world, struct digest digest)
 
 static void record_merge(struct world *world, struct digest digest)
 {
-    Strongroom__BackupMerged merged = STRONGROOM__BACKUP_MERGED__INIT;
-    merged.cluster_id = OTHER;
-    merged.manifest_sha256 = &(ProtobufCBinaryData){SR_SHA256_BYTES, digest.bytes};
-    merged.n_manifest_sha256 = 1;
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MERGED, merged, &merged);
-    assert_int_equal(world_apply(world, &change), SR_API_NONE);
+    Strongroom__V1__PendingMerge merge = STRONGROOM__V1__PENDING_MERGE__INIT;
+    merge.cluster_id = OTHER;
+    merge.manifest_sha256 = &(ProtobufCBinaryData){SR_SHA256_BYTES, digest.bytes};
+    merge.n_manifest_sha256 = 1;
+    fixture_ok(sr_merge_action_inherit(world->fixture.store, &merge, &failure), &failure);
+    applied(&world->fixture, put_text("second", "value"));
 }
 
 static void run_survey(void)
