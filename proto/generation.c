@@ -21,6 +21,11 @@ Strongroom__Generation sr_generation_first(uint64_t cluster_id)
     return generation;
 }
 
+uint64_t sr_generation_restored_number(uint64_t highest)
+{
+    return (highest / SR_GENERATION_RESTORE_STEP + 1) * SR_GENERATION_RESTORE_STEP;
+}
+
 Strongroom__Generation sr_generation_of_promotion(const Strongroom__Promotion *promotion)
 {
     Strongroom__Generation generation = sr_generation_first(promotion->cluster_id);

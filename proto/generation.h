@@ -18,10 +18,16 @@
 
 /* Numbers stay below this, so that adding one cannot overflow, and they fit a JSON number. */
 #define SR_GENERATION_NUMBER_MAX (UINT64_C(1) << 53)
-#define SR_GENERATION_TEXT_BYTES 64
+/* A restore or a recovery gets the next multiple of this, and a promotion the next number. So it
+ * also supersedes later promotions of the old standbys, which it may have no CA to verify (decision
+ * 0212). */
+#define SR_GENERATION_RESTORE_STEP 100
+#define SR_GENERATION_TEXT_BYTES   64
 
 /* Returns the generation of the cluster @cluster_id, which is the first of its store. */
 Strongroom__Generation sr_generation_first(uint64_t cluster_id);
+/* Returns the number of a restore or a recovery that has seen none above @highest. */
+uint64_t sr_generation_restored_number(uint64_t highest);
 /* Returns the generation of the cluster that @promotion creates. */
 Strongroom__Generation sr_generation_of_promotion(const Strongroom__Promotion *promotion);
 /* Returns the generation of the last takeover in the valid @lineage, which may be NULL. Its number

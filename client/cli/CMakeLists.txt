@@ -23,7 +23,8 @@ add_executable(strongroom
     lock/child.c lock/lock.c lock/supervisor.c
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
-    offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
+    offline/check.c offline/disk_rows.c offline/takeover_patterns.c
+    offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/unseal.c
     policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c

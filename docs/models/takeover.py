@@ -322,7 +322,8 @@ class Protocol(Environment):
     def takeover(self, w, kind, t, j, at, reach):
         disk = j if kind == "disk" else None
         data = (w.clusters[j] if kind == "disk" else w.places[t].copies[j]).data
-        number = 1 + max([w.clusters[j].order[0]] + [order[0] for p in reach for order in w.places[p].announced])
+        highest = max([w.clusters[j].order[0]] + [order[0] for p in reach for order in w.places[p].announced])
+        number = highest + 1 if kind == "standby" else (highest // 100 + 1) * 100  # decision 0212
         source = Copy(*w.clusters[j][3:6]) if kind == "disk" else w.places[t].copies[j]
         c = Cluster((number, len(w.clusters)), "announcing", True, data[:1] if at else data, source.keys, source.rows,
                     witnesses=self.targets, reach=reach, disk=disk, ancestors=w.clusters[j].ancestors | {j})

@@ -86,7 +86,6 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
         membership.n_removed = from->membership->n_removed;
     }
     membership.restored = from->takeover.generation;
-    membership.parent_key = sr_binary_from(from->takeover.parent_key);
     membership.abandoned_clusters = from->takeover.abandoned_clusters;
     membership.n_abandoned_clusters = from->takeover.abandoned_count;
     joined.cluster_id = create->cluster_id;

@@ -50,8 +50,7 @@ struct sr_create_takeover {
     /* It has the new cluster's ID. NULL for an import or a rehearsal, which start another store. */
     Strongroom__SignedGeneration *generation;
     const struct sr_backup_secret *backup_secret; /* whose signing key that names; likewise NULL */
-    struct sr_bytes parent_key;                   /* this and the next two are as in Membership */
-    uint64_t *abandoned_clusters;
+    uint64_t *abandoned_clusters;                 /* as in Membership */
     size_t abandoned_count;
     /* Called once the state is complete, and before the directory is installed. So a takeover that
      * fails in the long part stops no cluster, and none serves before it is announced. Set together

@@ -179,7 +179,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
     /* The disk's last index would not do: the others may have changed the policy at a lower one,
      * if its last entries were never committed. */
     SR_TRY(takeover_read_policy_stamp(best->store, &parent.policy_stamp, &recover->err));
-    SR_TRY(takeover_read_keys(takeover, recover->ctx, NULL, &recover->err));
+    SR_TRY(takeover_read_options(takeover, recover->ctx, NULL, &recover->err));
     if (recover->rehearsal_ms != 0) {
         takeover_rehearse(takeover, recover->config, &parent);
         return SR_OK;

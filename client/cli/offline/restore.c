@@ -471,6 +471,19 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
                          &parent, &restore->err);
 }
 
+/* The archives that have the records have control rows too. */
+static int check_distrust_has_point(struct restore *restore)
+{
+    const struct sr_plan *plan = restore->plan;
+    if (takeover_distrusts(&restore->takeover, plan->cluster_id) && plan->until_revision == 0 &&
+        plan->until_ms == 0) {
+        return sr_err_set(&restore->err, SR_INVALID,
+                          "--distrust names the cluster that is restored: select a point before "
+                          "the compromise with --at");
+    }
+    return SR_OK;
+}
+
 /* Replaces any earlier plan of the takeover, which has relied on an archive that is now skipped. */
 static int prepare_takeover(const struct command_context *ctx, struct restore *restore)
 {
@@ -480,7 +493,8 @@ static int prepare_takeover(const struct command_context *ctx, struct restore *r
     restore->rehearsal_losses = (struct losses){0};
     sr_policy_close(&restore->old_policy);
     restore->old_policy = (struct sr_policy){0};
-    SR_TRY(takeover_read_keys(&restore->takeover, ctx, restore->key, &restore->err));
+    SR_TRY(takeover_read_options(&restore->takeover, ctx, restore->key, &restore->err));
+    SR_TRY(check_distrust_has_point(restore));
     read_later_backups(restore);
     SR_TRY(plan_takeover(ctx, restore));
     takeover_list_locations(&restore->takeover, &restore->locations);

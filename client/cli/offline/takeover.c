@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/rfc3339.h"
+#include "client/cli/offline/takeover_patterns.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
 #include "node/config/backup.h"
@@ -30,10 +31,14 @@ const struct command_option takeover_options[] = {
         "a private key that cluster.takeover_keys lists, by default a recovery key; it makes the "
         "old nodes stop, and decrypts later backups. Stopping a running cluster needs two keys",
         .max_count = SR_TAKEOVER_SIGNATURES_MAX - 1),
+    OPTION("--distrust CLUSTER",
+           "take no changes of access from the backups of this cluster, beyond the state that is "
+           "restored or recovered; review them later with `strongroom access merge`",
+           .max_count = TAKEOVER_DISTRUSTED_MAX),
     ACCEPT_OPTION,
     {0}};
 
-/* ---- Keys ---- */
+/* ---- Options ---- */
 
 static bool has_key(const struct takeover *takeover, const struct sr_recovery_private *key)
 {
@@ -46,10 +51,26 @@ static bool has_key(const struct takeover *takeover, const struct sr_recovery_pr
     return false;
 }
 
-int takeover_read_keys(struct takeover *takeover, const struct command_context *ctx,
-                       const struct sr_recovery_private *recovery_key, struct sr_err *err)
+static int read_distrusted(struct takeover *takeover, const struct command_context *ctx,
+                           struct sr_err *err)
+{
+    const char *text = NULL;
+    for (size_t i = 0; (text = option_at(ctx, "--distrust", i)) != NULL; i++) {
+        int64_t id = 0;
+        if (!text_to_id(text, &id) || id == 0) {
+            return sr_err_set(err, SR_INVALID, "--distrust %s: must be up to 16 hexadecimal digits",
+                              text);
+        }
+        takeover->distrusted[takeover->distrusted_count++] = (uint64_t)id;
+    }
+    return SR_OK;
+}
+
+int takeover_read_options(struct takeover *takeover, const struct command_context *ctx,
+                          const struct sr_recovery_private *recovery_key, struct sr_err *err)
 {
     const char *path = NULL;
+    SR_TRY(read_distrusted(takeover, ctx, err));
     if (recovery_key != NULL) {
         takeover->keys[takeover->key_count++] = recovery_key;
     }
@@ -308,6 +329,8 @@ static int list_losses(struct takeover *takeover, const struct takeover_parent *
         list_target_losses(takeover, &takeover->targets[i], parent);
     }
     takeover_list_other_histories(takeover, parent);
+    takeover_list_pattern_conflicts(&takeover->losses, policy,
+                                    sr_buf_bytes(&takeover->control_rows));
     list_missing_key(takeover, &parent->generation, parent, policy);
     for (size_t i = 0; i < takeover->clusters.count; i++) {
         const struct takeover_cluster *cluster = &takeover->clusters.list[i];
@@ -401,19 +424,16 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
     }
     read_sources(takeover, config, parent,
                  &(struct takeover_target){.settings.file_owner = node_user}, &generation.number);
+    SR_TRY(takeover_check_distrusted(takeover, err));
     SR_TRY(list_losses(takeover, parent, policy, err));
     const char *accepted = option_text(ctx, "--accept", NULL);
     SR_TRY(takeover->defers_consent ? losses_get_early_consent(&takeover->losses, accepted, err)
                                     : losses_get_consent(&takeover->losses, accepted, err));
 
     list_abandoned_clusters(takeover, parent);
-    generation.number++;
+    generation.number = sr_generation_restored_number(generation.number);
     generation.start_ms = sr_clock_wall_ms();
     generation.cluster_id = sr_random_id();
-    takeover->has_parent_key = parent->signing_key.size == SR_SIGNING_BYTES;
-    if (takeover->has_parent_key) {
-        memcpy(takeover->parent_key, parent->signing_key.data, SR_SIGNING_BYTES);
-    }
     output_result(json_pack("{ss so sI}", "type", "generation", "cluster",
                             sr_json_id(generation.cluster_id), "number",
                             (json_int_t)generation.number),
@@ -480,14 +500,12 @@ struct sr_create_takeover takeover_for_create(struct takeover *takeover)
     if (takeover->generation == NULL) {
         return (struct sr_create_takeover){0};
     }
-    return (struct sr_create_takeover){
-        .generation = takeover->generation,
-        .backup_secret = takeover->backup_secret,
-        .parent_key = {takeover->parent_key, takeover->has_parent_key ? SR_SIGNING_BYTES : 0},
-        .abandoned_clusters = takeover->abandoned_clusters,
-        .abandoned_count = takeover->abandoned_count,
-        .announce = announce_and_read,
-        .arg = takeover};
+    return (struct sr_create_takeover){.generation = takeover->generation,
+                                       .backup_secret = takeover->backup_secret,
+                                       .abandoned_clusters = takeover->abandoned_clusters,
+                                       .abandoned_count = takeover->abandoned_count,
+                                       .announce = announce_and_read,
+                                       .arg = takeover};
 }
 
 void takeover_close(struct takeover *takeover)

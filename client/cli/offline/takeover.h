@@ -32,7 +32,9 @@
 #define TAKEOVER_TARGETS_MAX ((2 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
 
 /* The keys that sign, and those of the parent. */
-#define TAKEOVER_KEYRINGS_MAX (SR_TAKEOVER_SIGNATURES_MAX + SR_RECOVERY_KEYS_MAX)
+#define TAKEOVER_KEYRINGS_MAX   (SR_TAKEOVER_SIGNATURES_MAX + SR_RECOVERY_KEYS_MAX)
+
+#define TAKEOVER_DISTRUSTED_MAX 8
 
 extern const struct command_option takeover_options[];
 
@@ -61,7 +63,7 @@ struct takeover {
     struct losses losses;       /* the caller may add its own before takeover_plan */
     struct sr_buf control_rows; /* likewise; a merged list after takeover_plan */
     const struct sr_recovery_private
-        *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_keys */
+        *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_options */
     size_t key_count;
     struct sr_inherited inherited; /* the caller adds what its source had inherited */
     bool may_lack_keys;            /* the caller sets it: then no backup counts as inherited */
@@ -69,6 +71,8 @@ struct takeover {
      * losses_get_consent before step 6, even if it has found none. */
     bool defers_consent;
     /* The rest is private. */
+    uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX]; /* the clusters of --distrust */
+    size_t distrusted_count;
     struct takeover_read *reads;          /* a list, newest first */
     struct sr_buf later_rows;             /* of step 7 */
     struct sr_control_stamp policy_stamp; /* of the latest policy whose targets were read */
@@ -80,17 +84,15 @@ struct takeover {
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
     Strongroom__SignedGeneration *generation;
     struct sr_backup_secret *backup_secret; /* of the new cluster */
-    uint8_t parent_key[SR_SIGNING_BYTES];
-    bool has_parent_key;
     uint64_t abandoned_clusters[SR_ABANDONED_CLUSTERS_MAX];
     size_t abandoned_count;
     bool stops_running_cluster; /* and the operator has accepted that */
 };
 
-/* Reads the files of --takeover-key. @recovery_key, which may be NULL and is borrowed, signs too.
- * Errors as sr_recovery_private_read. */
-int takeover_read_keys(struct takeover *takeover, const struct command_context *ctx,
-                       const struct sr_recovery_private *recovery_key, struct sr_err *err);
+/* Reads --distrust, and the files of --takeover-key. @recovery_key, which may be NULL and is
+ * borrowed, signs too. SR_INVALID, or as sr_recovery_private_read. */
+int takeover_read_options(struct takeover *takeover, const struct command_context *ctx,
+                          const struct sr_recovery_private *recovery_key, struct sr_err *err);
 /* Adds the target that a restore reads from, before takeover_plan. Its strings are borrowed. */
 void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
                          const char *keys_url);
@@ -124,6 +126,10 @@ void takeover_close(struct takeover *takeover);
  * that a restore gets its records from. With @plan, the restore itself reads all of those rows. */
 void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
                           const char *url, const struct sr_plan *plan);
+/* Whether --distrust names @cluster_id. */
+bool takeover_distrusts(const struct takeover *takeover, uint64_t cluster_id);
+/* For takeover_plan, once all sources are read. SR_INVALID: --distrust names none of them. */
+int takeover_check_distrusted(const struct takeover *takeover, struct sr_err *err);
 /* Whether a key of the operator, or a takeover key of @policy, has signed @restored. */
 bool takeover_is_signed(const struct takeover *takeover, const struct sr_policy *policy,
                         const Strongroom__SignedGeneration *restored);

@@ -8,6 +8,9 @@
  *
  * Lower generations are not read. The parent's own takeover has read them, and whatever they have
  * written since may be an attacker's.
+ *
+ * A compromised member has a valid signer, so only the operator can exclude its backups, with
+ * --distrust (decision 0213). They then stay an unread remainder, as if their target were down.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -63,9 +66,53 @@ void takeover_close_reads(struct takeover *takeover)
     }
 }
 
+bool takeover_distrusts(const struct takeover *takeover, uint64_t cluster_id)
+{
+    bool is_named = false;
+    for (size_t i = 0; i < takeover->distrusted_count; i++) {
+        is_named = is_named || takeover->distrusted[i] == cluster_id;
+    }
+    return is_named;
+}
+
+/* A mistyped ID would leave the forged rows in the new cluster. */
+int takeover_check_distrusted(const struct takeover *takeover, struct sr_err *err)
+{
+    for (size_t i = 0; i < takeover->distrusted_count; i++) {
+        const struct takeover_read *read = takeover->reads;
+        while (read != NULL && read->source.cluster_id != takeover->distrusted[i]) {
+            read = read->next;
+        }
+        if (read == NULL) {
+            return sr_err_set(err, SR_INVALID,
+                              "--distrust %016" PRIx64 ": this takeover reads no such cluster",
+                              takeover->distrusted[i]);
+        }
+    }
+    return SR_OK;
+}
+
+static void skip_distrusted(struct takeover *takeover, uint64_t cluster_id)
+{
+    char loss[SR_ERR_TEXT_MAX];
+    takeover->has_missed_sources = true;
+    (void)snprintf(loss, sizeof(loss),
+                   "cluster %016" PRIx64 " is distrusted: its later changes of users, the policy, "
+                   "holds, and erasures are not included",
+                   cluster_id);
+    if (!losses_include(&takeover->losses, loss)) {
+        losses_add(&takeover->losses, "review them afterward with `strongroom access merge`", "%s",
+                   loss);
+    }
+}
+
 /* A loss that the list has already is not added again, so the caller can count the new ones. */
 static void fetch(struct takeover *takeover, struct takeover_read *read, struct sr_buf *rows)
 {
+    if (takeover_distrusts(takeover, read->source.cluster_id)) {
+        skip_distrusted(takeover, read->source.cluster_id);
+        return;
+    }
     struct sr_err err = {0};
     char loss[2 * SR_ERR_TEXT_MAX];
     progress_show("reading the users, holds, and erasures at %s", read->url);
@@ -132,7 +179,8 @@ static bool find_signing_key(const struct takeover *takeover,
         const Strongroom__SignedGeneration *restored = announcement.body->lineage->restored;
         if (restored != NULL &&
             sr_generation_is_higher(restored->generation, &parent->generation) &&
-            takeover_is_signed(takeover, policy, restored)) {
+            takeover_is_signed(takeover, policy, restored) &&
+            !takeover_distrusts(takeover, restored->generation->cluster_id)) {
             memcpy(ret_key, restored->signing_key.data, SR_SIGNING_BYTES);
             return true;
         }
@@ -174,9 +222,12 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
                            const struct sr_policy *policy)
 {
     struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
-    struct sr_control_source source = {
-        .signers = {parent->signing_key.size == SR_SIGNING_BYTES ? parent->signing_key.data : NULL},
-        .keyrings = keyrings};
+    struct sr_control_source source = {.keyrings = keyrings};
+    /* With its key, a compromised member could store its rows as those of a promoted cluster. */
+    if (parent->signing_key.size == SR_SIGNING_BYTES &&
+        !takeover_distrusts(takeover, parent->generation.cluster_id)) {
+        source.signers[0] = parent->signing_key.data;
+    }
     for (size_t i = 0; i < parent->keyring_count; i++) {
         keyrings[source.keyring_count++] = parent->keyrings[i];
     }
@@ -325,8 +376,8 @@ void takeover_print_merged(const struct sr_control_installed *merged)
     }
     if (merged->conflicting_erasures > 0) {
         output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "
-                       "because their pattern conflicts with this cluster's. Erase them again; "
-                       "the audit log's entries restore.merge name the pattern",
+                       "because their pattern conflicts with this cluster's. The "
+                       "audit log's entries restore.merge name the pattern",
                        merged->conflicting_erasures);
     }
 }

@@ -25,7 +25,8 @@ static bool shows_access(const struct sr_backup_context *context,
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     const uint8_t *keys[1 + SR_BACKUP_RETIRED_KEYS_MAX];
     if (sr_lineage_successor(announcement->body->lineage, context->cluster_id) == NULL) {
-        /* A sibling has none of this cluster's keys, but it has continued those of their parent. */
+        /* Another promotion of the same parent has none of this cluster's keys, but it has
+         * continued those of their parent. */
         return membership->parent_key.len > 0 &&
                sr_announcement_descends_from(announcement, membership->parent_key.data);
     }

@@ -172,6 +172,8 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     /* The erasures up to that point are not repeated, but a lost page does not show them. */
     stage->staged.keys_point = result.keys_corruption.lacks_pages ? none : point;
     stage->staged.stale_keys = result.keys_corruption.is_stale ? point : none;
+    stage->staged.lacks_keys =
+        result.keys_corruption.lacks_pages || result.keys_corruption.is_total;
     stage->staged.subject_keys = sr_buf_bytes(&keys);
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));

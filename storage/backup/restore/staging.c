@@ -444,6 +444,9 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
         SR_TRY(sr_store_flush_offline(writer->store, err));
     }
     SR_TRY(sr_staged_import_subjects(staged, err));
+    if (options->lacks_keys) {
+        SR_TRY(sr_control_install_select_unknown(install, writer->store, err));
+    }
     SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, true, may_proceed, options, err), err,
                   "build indexes");
     return sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,

@@ -19,10 +19,10 @@
 #define LABEL            "strongroom announcement 1"
 #define FIELD_CHARS      ((size_t)17) /* a number and its separator */
 #define OBJECT_BYTES_MAX ((size_t)1024 * 1024)
-/* Each takeover adds one to a number that it has seen, so a gap between two numbers consists of
- * takeovers that this target has missed. A larger gap than this is a forgery, which could otherwise
- * use up all numbers with one object. */
-#define NUMBER_GAP_MAX 1024
+/* Each takeover adds at most one step to a number that it has seen, so a gap between two numbers
+ * consists of takeovers that this target has missed. A larger gap than this is a forgery, which
+ * could otherwise use up all numbers with one object. */
+#define NUMBER_GAP_MAX ((uint64_t)1024 * SR_GENERATION_RESTORE_STEP)
 
 /* ---- Names ---- */
 

@@ -45,18 +45,24 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
     return SR_OK;
 }
 
+/* Must precede a change of own_list or newer_list, from which the indexes borrow. */
+static void drop_indexes(struct sr_control_install *install)
+{
+    sr_control_index_close(&install->own);
+    sr_control_index_close(&install->newer);
+    sr_control_index_close(&install->merged);
+    install->own = install->newer = install->merged = (struct sr_control_index){0};
+    sr_buf_wipe(&install->merged_list);
+}
+
 /* A person who has returned after such an erasure loses nothing by its repetition, because the new
  * records have a later key than @keys. That is not so for the rows of an earlier cluster. */
 int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
                                          struct sr_keys_point keys, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    sr_control_index_close(&install->own);
-    sr_control_index_close(&install->newer);
-    sr_control_index_close(&install->merged);
-    install->own = install->newer = install->merged = (struct sr_control_index){0};
+    drop_indexes(install);
     sr_buf_wipe(&install->own_list);
-    sr_buf_wipe(&install->merged_list);
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(sr_control_read(view, 0, &install->own_list, err));
 
@@ -70,6 +76,34 @@ int sr_control_install_select_after_keys(struct sr_control_install *install, str
         }
     }
     sr_control_index_close(&own);
+    sr_control_merge(&install->newer_list);
+    sr_control_install_index(install);
+    return SR_OK;
+}
+
+/* Only values that are older than their pattern are left of such a subject, because those are not
+ * encrypted. So they precede its erasure, even if the person has returned since. */
+int sr_control_install_select_unknown(struct sr_control_install *install, struct sr_store *store,
+                                      struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
+    SR_TRY(sr_view_open(store, &view, err));
+    SR_TRY(sr_control_read(view, 0, &list, err));
+    drop_indexes(install);
+    struct sr_control_index stored = sr_control_index_of(sr_buf_bytes(&list));
+    struct sr_control_rows rows =
+        sr_control_rows_of(&stored, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE));
+    for (size_t i = 0; i < rows.count; i++) {
+        struct sr_subject_info info = sr_subjects_info(store->subjects, rows.list[i].id + 1);
+        if (rows.list[i].value.size > 0 && !info.has_key && !info.is_hidden && info.erased == 0) {
+            sr_control_row_pack(&rows.list[i], &install->newer_list);
+        }
+    }
+    sr_control_index_close(&stored);
+    if (install->own_list.size == 0) { /* there were no other sources, so it was not read */
+        install->own_list = SR_TAKE(list);
+    }
     sr_control_merge(&install->newer_list);
     sr_control_install_index(install);
     return SR_OK;

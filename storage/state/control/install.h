@@ -55,6 +55,11 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
  * before step 2. Fails as sr_control_read. */
 int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
                                          struct sr_keys_point keys, struct sr_err *err);
+/* For a restore that has lost subject keys, which also show who is hidden or erased. Also selects
+ * the store's own rows of the subjects that the remaining keys do not know. Call it after those are
+ * imported, and before step 3. Fails as sr_control_read. */
+int sr_control_install_select_unknown(struct sr_control_install *install, struct sr_store *store,
+                                      struct sr_err *err);
 /* The next two take the store again, because a restore reopens it. They flush it. SR_LIMIT: the
  * merged users or indexes exceed their limit. SR_CORRUPT, SR_FORMAT: a row is invalid.
  * Other errors are the store's. */

@@ -34,6 +34,10 @@ void sr_control_install_random(struct sr_control_install *install, uint8_t ret[S
 int sr_control_install_omit(struct sr_control_install *install, int status, const char *what,
                             struct sr_bytes subject, struct sr_err *err)
 {
+    if (status == SR_LIMIT && install->command == NULL) {
+        return sr_err_prefix(err, "the sources cannot be combined (exclude a cluster with "
+                                  "--distrust, and use `strongroom access merge` afterward)");
+    }
     /* A failure of OpenSSL is this node's own. */
     if (status == SR_OK || status == SR_CRYPTO || install->command == NULL) {
         return status;

@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "proto/pending_action.h"
+#include "proto/subject.h"
+#include "storage/policy/diff.h"
 #include "storage/state/control/install_internal.h"
 #include "storage/state/index/build.h"
 #include "storage/state/policy/retention_edit.h"
@@ -34,6 +36,34 @@ static const struct sr_control_row *find_newer(const struct sr_control_install *
 
 /* ---- Settings ---- */
 
+/* Lists in @ret the patterns of @state, and those of @policy that fit beside them. Returns their
+ * number, or 0 if all of @policy's fit. Nodes would reject every write below one that does not. */
+static unsigned replace_conflicting_patterns(const Strongroom__ErasureState *state,
+                                             const struct sr_policy *policy,
+                                             char *ret[SR_SUBJECT_PATTERNS_MAX])
+{
+    unsigned count = 0;
+    bool has_conflict = false;
+    for (; count < state->n_patterns; count++) {
+        ret[count] = state->patterns[count]->text;
+    }
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        char *pattern = policy->erasure.subjects[i];
+        if (sr_erasure_has_pattern(state, pattern)) {
+            continue;
+        }
+        bool fits = count < SR_SUBJECT_PATTERNS_MAX;
+        for (size_t k = 0; fits && k < state->n_patterns; k++) {
+            fits = !sr_subject_patterns_overlap(state->patterns[k]->text, pattern);
+        }
+        if (fits) {
+            ret[count++] = pattern;
+        }
+        has_conflict = has_conflict || !fits;
+    }
+    return has_conflict ? count : 0;
+}
+
 /* A tombstone only shows that a cluster was restored with --new-policy, and never had a leader. */
 static int install_settings(struct sr_control_install *install, struct sr_err *err)
 {
@@ -52,6 +82,18 @@ static int install_settings(struct sr_control_install *install, struct sr_err *e
     Strongroom__V1__PolicyState next = *old;
     next.settings = value->policy->settings;
     next.n_settings = value->policy->n_settings;
+    SR_SHARED const Strongroom__ErasureState *erasure =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
+    SR_AUTO(sr_policy_settings_close) struct sr_policy_settings settings = {0};
+    char *patterns[SR_SUBJECT_PATTERNS_MAX];
+    struct sr_policy fitting = policy; /* borrows from it */
+    fitting.erasure.subjects = patterns;
+    fitting.erasure.subjects_count = replace_conflicting_patterns(erasure, &policy, patterns);
+    if (fitting.erasure.subjects_count > 0) {
+        sr_policy_settings_open(&settings, &fitting);
+        next.settings = settings.request.settings;
+        next.n_settings = settings.request.n_settings;
+    }
     /* Two clusters can reach the same version, and readers detect a change only by a new one. */
     next.version =
         value->policy->version > old->version ? value->policy->version : old->version + 1;
@@ -155,6 +197,7 @@ static bool still_applies(const struct sr_control_install *install,
     case SR_ACTION_KIND(PURGE):
         return true;              /* records have no rows */
     case SR_ACTION_KIND(DISCARD): /* this cluster may lack what the requester had */
+    case SR_ACTION_KIND(MERGE):
     default:
         break;
     }

@@ -220,6 +220,15 @@ static const struct sr_control_row *find_hold(const struct sr_control_index *ind
     return hold != NULL && hold->value.size > 0 ? hold : NULL;
 }
 
+/* A cluster with an overlapping pattern can have held a part of the subject @prefix, or more than
+ * it. That hold has another ID than @row. @prefix may be empty. */
+static bool is_held_by_other_pattern(const struct sr_control_install *install,
+                                     const struct sr_control_row *row, struct sr_bytes prefix)
+{
+    return prefix.size > 0 && find_hold(&install->merged, row) == NULL &&
+           sr_hold_set_protects(sr_control_current_holds(install), prefix);
+}
+
 /* The audit log has the merged row, and must also show that it has had no effect. */
 static int keep_held(struct sr_control_install *install, struct sr_bytes subject,
                      struct sr_err *err)
@@ -367,19 +376,21 @@ static bool is_subject(const struct sr_control_install *install, struct sr_bytes
            sr_subject_patterns_match(patterns, prefix, UINT32_MAX) == prefix.size;
 }
 
-/* @prefix is as for erase. */
+/* @prefix is as for erase. @is_held stays set if it is, because a subject comes here again without
+ * its prefix, and only the prefix shows a hold on a part of it. */
 static int erase_unless_held(struct sr_control_install *install, const struct sr_control_row *row,
-                             struct sr_bytes prefix, struct sr_err *err)
+                             struct sr_bytes prefix, bool *is_held, struct sr_err *err)
 {
-    bool is_held = false;
-    SR_TRY(is_prevented(install, row, &is_held, err));
-    if (!is_held) {
+    *is_held = *is_held || is_held_by_other_pattern(install, row, prefix);
+    if (!*is_held) {
+        SR_TRY(is_prevented(install, row, is_held, err));
+    }
+    if (!*is_held) {
         return is_over_budget(install)
                    ? sr_control_install_omit(install, SR_LIMIT, "erasure", prefix, err)
                    : erase(install, row, prefix, err);
     }
-    /* A held subject comes here again without its prefix, and is reported only once. */
-    return prefix.size > 0 ? keep_held(install, prefix, err) : SR_OK;
+    return prefix.size > 0 ? keep_held(install, prefix, err) : SR_OK; /* it is reported once */
 }
 
 static int install_erasures(struct sr_control_install *install, struct sr_keys_point keys,
@@ -388,6 +399,7 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
     struct sr_control_rows rows =
         sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
     SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
+    SR_AUTO_PTR(sr_free) bool *is_held = sr_calloc(rows.count + 1, sizeof(*is_held)); /* by row */
     uint8_t id[SR_CONTROL_ID_BYTES];
     SR_TRY(install->command == NULL ? sr_control_find_erased(install, keys, &found, err) : SR_OK);
     struct sr_bytes prefixes = install->command == NULL
@@ -399,14 +411,14 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
         sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
         const struct sr_control_row *row = sr_control_index_find(&install->newer, id);
         if (needs_erasure(install, row, keys) && is_subject(install, prefix)) {
-            SR_TRY(erase_unless_held(install, row, prefix, err));
+            SR_TRY(erase_unless_held(install, row, prefix, &is_held[row - rows.list], err));
         }
     }
     /* A subject without records can still have its key, which decrypts older backups. */
     for (size_t i = 0; i < rows.count; i++) {
         const struct sr_control_row *row = &rows.list[i];
         if (needs_erasure(install, row, keys) && info_of(install, row).has_key) {
-            SR_TRY(erase_unless_held(install, row, (struct sr_bytes){0}, err));
+            SR_TRY(erase_unless_held(install, row, (struct sr_bytes){0}, &is_held[i], err));
         }
     }
     return SR_OK;
@@ -452,6 +464,9 @@ static int install_hidden(struct sr_control_install *install, const struct sr_co
     if (find_hold(&install->merged, row) != NULL || !has_pattern(install, value->hidden->pattern) ||
         (info.is_hidden && is_same_request(install, info.row, request))) {
         return SR_OK;
+    }
+    if (is_held_by_other_pattern(install, row, sr_bytes_from(request->subject))) {
+        return keep_held(install, sr_bytes_from(request->subject), err);
     }
     /* Once for both steps, or a subject that is hidden in both histories could become visible. */
     if (is_over_budget(install)) {

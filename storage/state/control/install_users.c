@@ -104,6 +104,7 @@ static Strongroom__User *user_of(const struct builder *builder, const struct sr_
 {
     bool found = false;
     size_t at = sr_users_find(&builder->next, wanted->name, &found);
+    sr_check(!found || builder->next.users != NULL);
     Strongroom__User *user = found ? builder->next.users[at] : NULL;
     return user != NULL && user->created_revision == wanted->created_revision &&
                    sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(USER),
@@ -117,6 +118,7 @@ static Strongroom__Role *role_of(const struct builder *builder, const struct sr_
 {
     bool found = false;
     size_t at = sr_users_find_role(&builder->next, wanted->name, &found);
+    sr_check(!found || builder->next.roles != NULL);
     Strongroom__Role *role = found ? builder->next.roles[at] : NULL;
     return role != NULL && role->created_revision == wanted->created_revision &&
                    sr_control_has_parent(&builder->rows, row, SR_CONTROL_KIND(ROLE),

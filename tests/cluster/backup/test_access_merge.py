@@ -9,12 +9,14 @@ import shutil
 import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
-from harness.backup.remainders import superseded, wait_remainder
+from harness.backup.remainders import superseded, targets, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, restore_new_cluster
+from harness.settings import reload
 
 
 @pytest.fixture
@@ -41,15 +43,21 @@ def texts(result, kind="change"):
     return sorted(line["text"] for line in map(json.loads, result.stdout.splitlines()) if line.get("type") == kind)
 
 
-def accept(site, cluster, rejected):
+def accept(site, cluster, rejected, *options):
     digest = re.search(r"--accept ([0-9a-f]+)", rejected.stderr)
     assert rejected.returncode == 1 and digest, rejected.stdout + rejected.stderr
-    done = merge(site, cluster, "--accept", digest[1])
+    done = merge(site, cluster, *options, "--accept", digest[1])
     assert done.returncode == 0 and '"merged"' in done.stdout, done.stdout + done.stderr
     return done
 
 
-def miss(site, change):
+def trust(cluster, other):
+    """Makes the cluster accept the certificates of the other one's CA too."""
+    with open(cluster.pki.path("ca.crt"), "ab") as cas:
+        cas.write(other.pki.read("ca.crt"))
+
+
+def miss(site, change, prepare=lambda spare: None):
     """Returns a restored cluster that lacks what change does, because only the second target has it."""
     back_up_changes(site.cluster)
     stale = site.path / "stale"
@@ -60,6 +68,7 @@ def miss(site, change):
     shutil.rmtree(site.target)
     stale.rename(site.target)
     new = site.spare()
+    prepare(new)
     with unreachable(site.path / "second"):
         done = accept_losses(site.restore_on(new), UNREACHABLE_TARGET)
         assert done.returncode == 0, done.stdout + done.stderr
@@ -132,8 +141,80 @@ def test_the_release_of_a_hold_waits_for_the_grace_period(site):
         run(old, f"pending confirm {action['id']} --reason checked", client="root")
     new = miss(site, release)
     assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/"]
-    assert (holds(new), len(cli_json(new, "pending", "list"))) == (["person/1/"], 1)
+    assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (["person/1/"], ["release", "merge"])
     assert texts(merge(site, new)) == []
+
+
+def test_erasures_and_revocations_wait_until_a_second_administrator_confirms_the_merge(site):
+    site.cluster.pki.client("stolen")
+
+    def revoke(old):
+        old.pki.make("revoke", old.pki.path("stolen.crt"))
+        reload(site.first, {"client.tls.crl": old.pki.path("ca.crl")})
+        old.wait_revoked()
+    new = miss(site, revoke, lambda spare: trust(spare, site.cluster))
+    new.pki.client("root")
+
+    def connects():
+        return new.strongroom("get", "mark", "--cert", site.cluster.pki.path("stolen.crt"), "--key",
+                              site.cluster.pki.path("stolen.key"), check=False).returncode == 0
+    done = accept(site, new, merge(site, new))
+    [text], [action] = texts(done), cli_json(new, "pending", "list")
+    assert (action["kind"], text) == ("merge", f"add certificate revocation {int(action['revocations'][0], 16):016x}")
+    assert targets(new)["second"]["blocks_erasures"] and connects()
+    accept(site, new, merge(site, new))
+    assert [again["id"] for again in cli_json(new, "pending", "list")] == [action["id"]]
+
+    run(new, f"pending confirm {action['id']} --reason checked", client="root")
+    wait_for(lambda: not connects(), "the revocation to take effect")
+    wait_for(lambda: not targets(new)["second"]["blocks_erasures"], "erasures to continue")
+    assert texts(accept(site, new, merge(site, new))) == [] == cli_json(new, "pending", "list")
+
+
+def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
+    run(site.cluster, "user add leaver --no-password")
+    back_up_changes(site.cluster)
+    with unreachable(site.target), unreachable(site.path / "second"):
+        unwitnessed(site.cluster, "user delete leaver", "hold place person/1/ --reason case")
+        site.first.kill()
+    new = site.restored()
+    assert (users(new), holds(new)) == (["leaver"], [])
+
+    disk = ("--data-dir", site.first.data_dir, "--config", site.first.config_path)
+    rejected = merge(site, new, *disk)
+    assert texts(rejected) == ["delete user leaver", "place hold on person/1/"], rejected.stderr
+    accept(site, new, rejected, *disk)
+    assert (users(new), holds(new), cli_json(new, "pending", "list")) == ([], ["person/1/"], [])
+
+    assert new.nodes[0].stop() == 0
+    own = shutil.copytree(new.nodes[0].data_dir, site.path / "own")
+    new.start()
+    failed = merge(site, new, "--data-dir", own, "--config", new.nodes[0].config_path)
+    assert failed.returncode == 1 and "has not superseded" in failed.stderr, failed.stderr
+
+
+def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed(site):
+    run(site.cluster, "user add leaver --no-password", "hold place person/1/ --reason case")
+    back_up_changes(site.cluster)
+    point, old = str(site.cluster.revision()), site.first.stored_cluster_id()
+    site.cluster.put("bed/7", "taken")
+    run(site.cluster, "user add intruder --no-password", "user delete leaver", "hold release person/1/ --reason forged")
+    run(site.cluster, f"pending confirm {cli_json(site.cluster, 'pending', 'list')[0]['id']} --reason forged", client="root")
+    back_up_changes(site.cluster)
+    site.first.kill()
+
+    new = site.spare()
+    assert "select a point before the compromise" in site.restore_on(new, "--distrust", old).stderr
+    assert "reads no such cluster" in site.restore_on(new, "--at", point, "--distrust", "1234").stderr
+    done = accept_losses(site.restore_on(new, "--at", point, "--distrust", old), "is distrusted")
+    assert done.returncode == 0, done.stdout + done.stderr
+    new.start()
+    assert (users(new), holds(new)) == (["leaver"], ["person/1/"])
+    back_up_changes(new)
+    assert wait_remainder(new, old, "second")["remainder"] == "unread"
+    rejected = merge(site, new)
+    assert (texts(rejected), texts(rejected, "not_merged")) == (["delete user leaver", "release hold on person/1/"],
+                                                                ["new user intruder"])
 
 
 def test_another_recovery_key_merges_nothing(site):

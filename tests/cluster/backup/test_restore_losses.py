@@ -13,6 +13,7 @@ from harness.backup.site import Site
 from harness.backup.takeover import (KEYLESS, LOST_KEYS, SKIPPED_BACKUPS, STALE_KEYS, UNREACHABLE_TARGET,
                                      accept_losses, digest_of, losses)
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
+from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
 
 
@@ -159,3 +160,21 @@ def test_every_from_and_every_recovery_key_is_tried(site):
                                    "--recovery-key", unrelated, "--recovery-key", site.key, check=False))
     new.start()
     assert new.get("person/1/notes") == "a"
+
+
+def test_lost_keys_revive_no_value_that_is_older_than_its_pattern(site):
+    site.first.subjects = None
+    site.run()
+    run(site.cluster, *(f"put person/{number}/notes unencrypted" for number in (1, 2, 3)))
+    site.back_up(site.cluster)
+    early = site.cluster.revision()
+    site.cluster.apply_policy({"erasure.subjects": [PATTERN]})
+    for action in cli_json(site.cluster, "pending", "list"):
+        run(site.cluster, f"pending confirm {action['id']} --reason checked", client="root")
+    hide(site.cluster, 1)
+    erase(site.cluster, 2)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    shutil.rmtree(site.target / "subjects")
+    new = site.restored(LOST_KEYS)
+    assert (hidden(new), readable(new), readable(new, revision=early)) == ([1], [3], [3])

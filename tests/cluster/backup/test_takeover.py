@@ -57,7 +57,7 @@ def test_an_old_quorum_that_is_powered_on_accepts_no_write(site):
     site.run()
     site.first.kill()
     new = site.restored()
-    assert (generation(new), new.get("bed/7")) == (2, "free")
+    assert (generation(new), new.get("bed/7")) == (100, "free")
     new.nodes[0].kill()
     with unreachable(site.target):
         site.first.start()
@@ -157,30 +157,24 @@ def test_the_second_restore_of_a_backup_stops_the_first(site):
     assert first.nodes[0].wait_exit() == EXIT_SUPERSEDED
     second.start()
     site.back_up(second)
-    assert generation(second) == 3
+    assert generation(second) == 200
 
 
 @pytest.mark.parametrize("site", [{"standbys": 1}], indirect=True)
-def test_of_a_restore_and_a_promotion_only_the_later_one_keeps_running(site):
+def test_a_restore_supersedes_a_later_promotion_that_has_not_seen_it(site):
+    """The restored cluster has another CA and no failover operators, so it could not verify the promotion."""
     site.run()
     [standby] = site.cluster.secondary
     replicate(site.cluster)
     lose(site.nodes)
-    restored = site.spare()
-    config = restored.nodes[0].config()  # it needs both of these to verify a promotion
-    config["cluster"]["failover_operators"] = ["failover"]
-    with open(restored.pki.path("ca.crt"), "ab") as cas:
-        cas.write(site.cluster.pki.read("ca.crt"))
-    restored.nodes[0].write_config(config)
-    site.restored(spare=restored)
+    restored = site.restored()
     with unreachable(site.target):  # so the regions do not see each other
         standby.start()
         wait_leaderless([standby])
         promote(site.cluster, loss=UNREACHABLE_TARGET)
         wait_for(lambda: can_write(standby), "the promoted cluster")
-    assert restored.nodes[0].wait_exit() == EXIT_SUPERSEDED
-    site.cluster.nodes = [standby]
-    site.back_up(site.cluster)
+    assert standby.wait_exit() == EXIT_SUPERSEDED
+    site.back_up(restored)
 
 
 # ---- What stops nothing ----
@@ -206,7 +200,7 @@ def test_a_forged_announcement_raises_an_alert_and_stops_nothing(site):
     site.back_up(site.cluster)
     site.first.kill()
     new = site.restored()
-    assert (generation(new), new.get("bed/7")) == (3, "taken")
+    assert (generation(new), new.get("bed/7")) == (100, "taken")
     site.first.start()
     assert site.first.wait_exit() == EXIT_SUPERSEDED
 

@@ -135,7 +135,7 @@ def test_a_later_cluster_counts_without_a_backup_and_with_its_own_keys(site):
     second.nodes[0].kill()
     shutil.rmtree(site.target / later)
     served, unsigned = losses(site.restore_on(site.spare()))
-    assert f"{later} (generation 2) {SERVED_SINCE}" in served and f"no takeover key of cluster {later}" in unsigned
+    assert f"{later} (generation 100) {SERVED_SINCE}" in served and f"no takeover key of cluster {later}" in unsigned
 
 
 def test_an_empty_mount_point_is_a_loss(site):

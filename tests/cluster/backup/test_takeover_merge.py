@@ -218,6 +218,29 @@ def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site
     assert readable(third) == readable(third, revision=point) == [1, 4]
 
 
+def test_overlapping_patterns_of_two_histories_are_a_loss(site):
+    site.first.grace_period_ms = 0
+    site.run()
+    back_up_changes(site.cluster)
+    with unreachable(site.target):
+        site.cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
+        site.cluster.put("staff/1/pay/a", "1")
+        stale = copy_disk(site)
+        site.first.kill()
+    second = site.restored()
+    second.apply_policy({"erasure.subjects": [PATTERN, "staff/*/*/"]})
+    back_up_changes(second)
+    second.nodes[0].kill()
+
+    move(site.first, "recovered")
+    rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
+    assert any("the subject pattern staff/*/*/, which overlaps staff/*/" in loss for loss in losses(rejected)), rejected.stdout
+    assert accept_losses(rejected, "which overlaps", SERVED_SINCE, LATER_BACKUPS).returncode == 0
+    site.cluster.start()
+    site.cluster.put("staff/1/pay/b", "2")
+    assert site.cluster.get("staff/1/pay/a") == "1"
+
+
 def assert_adds_no_user(site, untrusted, *other_losses):
     """Restores the first cluster, although the target has backups of the cluster with the ID untrusted."""
     new = site.spare()

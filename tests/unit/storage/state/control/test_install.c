@@ -579,6 +579,32 @@ static void a_conflicting_pattern_is_reported_and_stops_no_other_erasure(void **
     erase_completely(&other, "p/1/");
     assert_int_equal(merge_successor().conflicting_erasures, 2);
     assert_int_equal(live_records("p/1/a"), 0);
+    const struct sr_policy *policy = sr_policy_current(own.store);
+    assert_int_equal(policy->erasure.subjects_count, 2);
+    assert_string_equal(policy->erasure.subjects[1], "s/*/");
+}
+
+static void a_hold_on_a_part_of_a_subject_prevents_its_erasure(void **state)
+{
+    (void)state;
+    add_pattern(&own, "s/*/");
+    put_record(&own, "s/1/held/a");
+    put_record(&own, "s/2/held/a");
+    add_pattern(&other, "s/*/*/");
+    applied(&other, place_hold("s/1/held/"));
+    applied(&other, place_hold("s/2/held/"));
+    (void)merge_successor();
+    /* A third cluster has the pattern of these records, and knows nothing of the holds. */
+    (void)teardown(&(void *){&other});
+    fixture_init(&other);
+    fixture_open(&other);
+    applied(&other, policy_init(POLICY));
+    add_pattern(&other, "s/*/");
+    erase_completely(&other, "s/1/");
+    applied(&other, hide("s/2/"));
+    assert_int_equal(merge_successor().held_erasures, 2);
+    assert_int_equal(live_records("s/1/held/a") + live_records("s/2/held/a"), 2);
+    assert_true(subject_of("s/1/").has_key);
 }
 
 /* Otherwise the later requester could confirm the request. */
@@ -762,6 +788,7 @@ int main(void)
         TEST(such_a_hold_does_not_release_the_own_one),
         TEST(an_erasure_brings_its_pattern_if_another_policy_wins),
         TEST(a_conflicting_pattern_is_reported_and_stops_no_other_erasure),
+        TEST(a_hold_on_a_part_of_a_subject_prevents_its_erasure),
         TEST(a_later_request_replaces_a_canceled_one),
         TEST(subject_keys_that_are_later_than_a_row_override_it),
         TEST(a_row_with_the_value_of_another_name_is_rejected),
