@@ -21,6 +21,7 @@
 #include "node/api/api.h"
 #include "node/backup/manager.h"
 #include "node/backup/takeover/gate.h"
+#include "node/backup/witnesses.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
@@ -35,6 +36,7 @@
 #include "node/snapshot/snapshots.h"
 #include "node/storage.h"
 #include "proto/lineage.h"
+#include "storage/state/policy/policy_state.h"
 #include "storage/state/state.h"
 
 /* Called on any thread when a component fails. The first failure stops the node. */
@@ -193,6 +195,20 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
     return sr_datadir_mark_started(&node->dir, err);
 }
 
+/* The replicated policy counts, even if this node does not follow it yet. */
+static bool is_witnessed(void *arg, uint64_t index)
+{
+    struct sr_node *node = arg;
+    SR_AUTO(sr_policy_cache_close) struct sr_policy_cache policy = {0};
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    struct sr_witnesses witnesses;
+    size_t count = sr_node_progress(node, progress, &(uint64_t){0});
+    sr_policy_cache_refresh(&policy, node->store);
+    sr_witnesses_collect(node->store, policy.version > 0 ? policy.policy.backup : NULL, progress,
+                         count, &witnesses);
+    return sr_witnesses_lacking(&witnesses, index) == NULL;
+}
+
 static void start_controller(struct sr_node *node)
 {
     struct sr_controller_loop_options options = {
@@ -204,6 +220,7 @@ static void start_controller(struct sr_node *node)
         .consensus = node->consensus,
         .proposer = node->proposer,
         .progress = sr_node_progress,
+        .is_witnessed = is_witnessed,
         .follow_policy = sr_node_follow_policy,
         .arg = node,
     };

@@ -24,6 +24,12 @@ struct sr_action_kind {
 /* Returns the kind of @action, which is "unknown" if this version has none for it. */
 struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *action);
 
+/* Whether @action is a purge that waits only for the witnesses (decision 0209). */
+static inline bool sr_action_is_decided(const Strongroom__V1__PendingAction *action)
+{
+    return action->kind_case == SR_ACTION_KIND(PURGE) && action->purge->is_decided;
+}
+
 /* Appends to @out what identifies the object that @action changes: the number of its kind u8, and
  * its key, subject, index, or cluster. At most one action is pending for each object. */
 void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct sr_buf *out);

@@ -27,7 +27,7 @@ add_executable(strongroom
     offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/unseal.c
-    policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c
+    policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/consent.c util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c

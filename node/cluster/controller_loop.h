@@ -23,6 +23,8 @@ struct sr_controller_loop_options {
     /* See struct sr_api_env. NULL: progress is unavailable. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
+    /* Whether every witness has the log @index (node/backup/witnesses.h). Does not block. */
+    bool (*is_witnessed)(void *arg, uint64_t index);
     /* Called in each round, so that the node can follow a new policy. May block. */
     void (*follow_policy)(void *arg);
     void *arg;

@@ -178,6 +178,8 @@ static void add_counts(struct sr_control_installed *sum, const struct sr_control
     sum->erasures += more->erasures;
     sum->held_erasures += more->held_erasures;
     sum->conflicting_erasures += more->conflicting_erasures;
+    sum->purges += more->purges;
+    sum->held_purges += more->held_purges;
 }
 
 static int install_control_rows(struct sr_create *create, struct sr_store *store,

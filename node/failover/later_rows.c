@@ -99,7 +99,8 @@ static void list_revoked(struct sr_later_rows *later)
 static void limit_size(struct sr_later_rows *later)
 {
     const struct sr_control_changes *changes = &later->changes;
-    if (changes->rows.size + changes->replaced.size + changes->erased_subjects.size >
+    if (changes->rows.size + changes->replaced.size + changes->erased_subjects.size +
+            changes->purged_keys.size >
         SR_PROMOTION_ROWS_BYTES_MAX) {
         sr_control_changes_close(&later->changes);
         later->inherited.count = 0;

@@ -10,10 +10,11 @@ strongroom_library(sr_state
         history/versions.c usage.c auth/sessions_command.c
         index/build.c index/extract.c index/find.c index/update.c
         kv/cost.c kv/txn.c kv/txn_path.c kv/txn_read.c auth/users_command.c auth/users_lists.c
-        control/install.c control/install_command.c control/install_context.c control/install_policy.c
+        control/install.c control/install_command.c control/install_context.c control/install_policy.c control/install_purges.c
         control/install_subjects.c control/install_users.c control/stamp.c control/values.c pending/pending_list.c policy/revocations.c
         auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
         erasure/due.c erasure/resolve.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c
         policy/dictionaries.c policy/discard.c policy/merge_action.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
+        policy/purge.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

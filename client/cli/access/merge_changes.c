@@ -206,6 +206,10 @@ static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
     case SR_CONTROL_KIND(HIDDEN):
         append_name(text, "erasure of ", sr_bytes_from(value->hidden->request->subject));
         break;
+    case SR_CONTROL_KIND(PURGE):
+        append_id(text, "purge of the key whose SHA-256 starts with ",
+                  sr_get_u64(value->purge->key_id.data));
+        break;
     default:
         sr_buf_append_text(text, value->kind_case == SR_CONTROL_KIND(POLICY) ? "policy"
                                                                              : "authentication");
@@ -449,6 +453,23 @@ static void merge_revocation(const struct difference *difference)
     }
 }
 
+/* Whether the other cluster has purged @key, and the running one has not. */
+static bool has_newer_purge(const struct difference *difference, struct sr_bytes key)
+{
+    const struct sr_control_index *newer = &difference->changes->newer;
+    uint8_t id[SR_CONTROL_KEY_ID_BYTES];
+    sr_control_key_id(key, id);
+    for (size_t i = 0; i < newer->count; i++) {
+        const Strongroom__ControlValue *value = newer->rows[i].id[0] == SR_CONTROL_KIND(PURGE)
+                                                    ? value_of(difference, &newer->rows[i])
+                                                    : NULL;
+        if (value != NULL && memcmp(value->purge->key_id.data, id, sizeof(id)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether the other cluster has carried out the own @action. That leaves a tombstone too. */
 static bool was_carried_out(const struct difference *difference,
                             const Strongroom__V1__PendingAction *action)
@@ -464,17 +485,17 @@ static bool was_carried_out(const struct difference *difference,
             find_named(newer, SR_CONTROL_KIND(HOLD), sr_bytes_from(action->release_hold->subject));
         return hold != NULL && !has_value(hold);
     }
-    return false;
+    return action->kind_case == SR_ACTION_KIND(PURGE) &&
+           has_newer_purge(difference, sr_bytes_from(action->purge->key));
 }
 
-/* No row shows whether a purge was canceled or carried out, so the operator decides. */
 static void merge_pending(const struct difference *difference)
 {
     const Strongroom__V1__PendingAction *action = difference->named->pending;
     Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
     request.id = action->id;
     request.reason = sr_unconst(REASON);
-    if (difference->other != NULL || action->kind_case == SR_ACTION_KIND(PURGE)) {
+    if (difference->other != NULL) {
         list_only(difference);
     } else if (!was_carried_out(difference, action)) {
         add(difference, MERGE_PROTECT, "cancel", POLICY_SERVICE "Cancel", &request.base);

@@ -22,6 +22,7 @@
 struct wait {
     struct sr_remote *remote;
     const char *target; /* the only witness to wait for; NULL: all */
+    const char *done;   /* what is true already, for errors; NULL: "this is in effect" */
     uint64_t timeout_ms;
     bool is_explicit;    /* `access wait`: nothing was changed, and failures do not end it */
     uint64_t index;      /* 0: not known yet */
@@ -48,6 +49,7 @@ find_lacking(const struct wait *wait, const Strongroom__V1__BackupWitnessesRespo
 static int poll_once(struct wait *wait, struct sr_err *err)
 {
     Strongroom__V1__BackupWitnessesRequest request = STRONGROOM__V1__BACKUP_WITNESSES_REQUEST__INIT;
+    const char *done = wait->done != NULL ? wait->done : "this is in effect";
     enum sr_grpc_code code = SR_GRPC_OK;
     sr_arena_reset(&wait->remote->arena);
     const Strongroom__V1__BackupWitnessesResponse *response = (const void *)sr_remote_call(
@@ -58,7 +60,7 @@ static int poll_once(struct wait *wait, struct sr_err *err)
     }
     if (response == NULL) {
         if (!wait->is_explicit) {
-            (void)sr_err_prefix(err, "this is in effect, but not known to be witnessed");
+            (void)sr_err_prefix(err, "%s, but not known to be witnessed", done);
         }
         bool is_denied = code == SR_GRPC_UNAUTHENTICATED || code == SR_GRPC_PERMISSION_DENIED;
         return is_denied ? SR_REJECTED : SR_AGAIN;
@@ -73,9 +75,8 @@ static int poll_once(struct wait *wait, struct sr_err *err)
     if (!lacking->is_failing || wait->is_explicit) {
         wait->healthy_ms = sr_clock_monotonic_ms();
     }
-    return sr_err_set(err, SR_AGAIN,
-                      "this is in effect, but not yet at the %s %s: a takeover could undo it", kind,
-                      lacking->name);
+    return sr_err_set(err, SR_AGAIN, "%s, but not yet at the %s %s: a takeover could undo it", done,
+                      kind, lacking->name);
 }
 
 static bool run_wait(struct wait wait, struct sr_err *err)
@@ -105,6 +106,13 @@ bool witness_wait(struct sr_remote *remote, uint64_t timeout_ms, struct sr_err *
     return run_wait((struct wait){.remote = remote, .timeout_ms = timeout_ms}, err);
 }
 
+bool witness_wait_decision(struct sr_remote *remote, const char *done, struct sr_err *err)
+{
+    return run_wait(
+        (struct wait){.remote = remote, .done = done, .timeout_ms = witness_timeout_ms(remote)},
+        err);
+}
+
 int witness_fail(const struct sr_remote *remote, const struct sr_err *err)
 {
     return output_failure(remote->command, EXIT_UNKNOWN,
@@ -113,13 +121,15 @@ int witness_fail(const struct sr_remote *remote, const struct sr_err *err)
                           "%s", err->text);
 }
 
+uint64_t witness_timeout_ms(const struct sr_remote *remote)
+{
+    return remote->has_default_timeout ? DEFAULT_TIMEOUT_MS : remote->timeout_ms;
+}
+
 int witness_await_target(struct sr_remote *remote, const char *name)
 {
     struct sr_err err = {0};
-    struct wait wait = {.remote = remote,
-                        .target = name,
-                        .timeout_ms =
-                            remote->has_default_timeout ? DEFAULT_TIMEOUT_MS : remote->timeout_ms};
+    struct wait wait = {.remote = remote, .target = name, .timeout_ms = witness_timeout_ms(remote)};
     return run_wait(wait, &err) ? EXIT_DONE : witness_fail(remote, &err);
 }
 

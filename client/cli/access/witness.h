@@ -16,10 +16,15 @@
 /* Waits until every witness has all changes so far, for at most @timeout_ms. Returns whether they
  * have. If not, @err names one that does not. Returns early if that one keeps failing. */
 bool witness_wait(struct sr_remote *remote, uint64_t timeout_ms, struct sr_err *err);
+/* The same, with witness_timeout_ms, for a change that takes effect only afterward. The error
+ * starts with @done instead of "this is in effect". */
+bool witness_wait_decision(struct sr_remote *remote, const char *done, struct sr_err *err);
 /* Prints that error, and returns the exit code. */
 int witness_fail(const struct sr_remote *remote, const struct sr_err *err);
 
-/* Both of those, with the default timeout, or with that of --timeout. Returns the exit code. */
+/* Returns the default timeout of a wait, or that of --timeout. */
+uint64_t witness_timeout_ms(const struct sr_remote *remote);
+/* Waits for that time, and prints any error. Returns the exit code. */
 int witness_await(struct sr_remote *remote);
 /* The same for only the target @name. */
 int witness_await_target(struct sr_remote *remote, const char *name);

@@ -18,7 +18,8 @@ static const char events[] =
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"
     "maintenance.hash_kv,maintenance.move_leader,maintenance.snapshot,node.attach,"
     "node.certificates,node.detach,node.promotion_denied,node.reload,node.seal,"
-    "node.unseal,node.unseal_failed,pending.cancel,pending.confirm,pending.expire,pending.request";
+    "node.unseal,node.unseal_failed,pending.cancel,pending.confirm,pending.expire,pending.finish,"
+    "pending.request";
 
 /* Methods that have an entry of their own name only if they are rejected. */
 static const char denials[] =

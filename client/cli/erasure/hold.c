@@ -8,6 +8,7 @@
 
 #include "base/rfc3339.h"
 #include "client/cli/access/witness.h"
+#include "client/cli/policy/purge_wait.h"
 #include "client/cli/util/text.h"
 #include "proto/message.h"
 
@@ -75,14 +76,22 @@ static int change(struct command_context *ctx, const char *method, const char *d
     const Strongroom__V1__PolicyChangeResponse *response =
         command_call(ctx, method, REMOTE_CHANGE, &request.base,
                      &strongroom__v1__policy_change_response__descriptor);
-    json_t *result = json_pack("{sI}", "pending_id", (json_int_t)response->pending_id);
-    if (response->pending_id == 0) {
+    uint64_t pending_id = response->pending_id;
+    if (response->awaits_witnesses) {
+        int code = purge_await(&ctx->remote, pending_id);
+        if (code != EXIT_DONE) {
+            return code;
+        }
+        pending_id = 0;
+    }
+    json_t *result = json_pack("{sI}", "pending_id", (json_int_t)pending_id);
+    if (pending_id == 0) {
         output_result(result, "%s\n", done);
     } else {
         output_result(result,
                       "pending until the grace period ends, or a second administrator runs "
                       "`strongroom pending confirm %" PRIu64 "`\n",
-                      response->pending_id);
+                      pending_id);
     }
     return witness_await(&ctx->remote);
 }
@@ -121,7 +130,9 @@ const struct command hold_commands[] = {
             REMOTE_OPTIONS),
     COMMAND("purge", "KEY", purge, "remove the history of a misfiled record",
             "After erasure.grace_period, or when a second administrator confirms, removes the "
-            "versions of the record before the one that is current now. This also compacts all "
-            "history that has no retention or hold. Backups keep the versions until they expire.",
+            "versions of the record before the one that is current now, once every witness has "
+            "that decision. This also compacts all "
+            "history that has no retention or hold. Backups keep the versions until they expire, "
+            "but a restore repeats the purge.",
             REASON, REMOTE_OPTIONS),
     {0}};

@@ -357,22 +357,29 @@ int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *
 
 void takeover_print_merged(const struct sr_control_installed *merged)
 {
-    if (merged->users + merged->policy + merged->holds + merged->revocations + merged->erasures >
+    if (merged->users + merged->policy + merged->holds + merged->revocations + merged->erasures +
+            merged->purges >
         0) {
-        output_result(
-            json_pack("{ss sI sI sI sI sI}", "type", "merged", "users", (json_int_t)merged->users,
-                      "policy", (json_int_t)merged->policy, "holds", (json_int_t)merged->holds,
-                      "revocations", (json_int_t)merged->revocations, "erasures",
-                      (json_int_t)merged->erasures),
-            "  merged       later changes: %" PRIu64 " of users and roles, %" PRIu64
-            " of the policy, %" PRIu64 " of holds, %" PRIu64 " of revocations, %" PRIu64
-            " of erasures\n",
-            merged->users, merged->policy, merged->holds, merged->revocations, merged->erasures);
+        output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "merged", "users",
+                                (json_int_t)merged->users, "policy", (json_int_t)merged->policy,
+                                "holds", (json_int_t)merged->holds, "revocations",
+                                (json_int_t)merged->revocations, "erasures",
+                                (json_int_t)merged->erasures, "purges", (json_int_t)merged->purges),
+                      "  merged       later changes: %" PRIu64 " of users and roles, %" PRIu64
+                      " of the policy, %" PRIu64 " of holds, %" PRIu64 " of revocations, %" PRIu64
+                      " of erasures, %" PRIu64 " of purges\n",
+                      merged->users, merged->policy, merged->holds, merged->revocations,
+                      merged->erasures, merged->purges);
     }
     if (merged->held_erasures > 0) {
         output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "
                        "because they have a legal hold: see `strongroom hold list`",
                        merged->held_erasures);
+    }
+    if (merged->held_purges > 0) {
+        output_warning("%" PRIu64 " purges are not repeated, because their records have a legal "
+                       "hold; the audit log's entries restore.merge name the keys",
+                       merged->held_purges);
     }
     if (merged->conflicting_erasures > 0) {
         output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "

@@ -12,6 +12,7 @@
 #include "client/cli/access/witness.h"
 #include "client/cli/erasure/erase.h"
 #include "client/cli/policy/policy.h"
+#include "client/cli/policy/purge_wait.h"
 #include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/pending_action.h"
@@ -91,9 +92,9 @@ static bool print_policy(json_t *object, const Strongroom__V1__PolicyState *stat
 static bool print_action(const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PendingAction *action, struct sr_err *err)
 {
-    json_t *object =
-        print_head(json_integer((json_int_t)action->id), sr_action_kind_of(action).name,
-                   action->requester, action->grace_period_ms - action->elapsed_ms);
+    json_t *object = print_head(
+        json_integer((json_int_t)action->id), sr_action_kind_of(action).name, action->requester,
+        sr_action_is_decided(action) ? 0 : action->grace_period_ms - action->elapsed_ms);
     bool is_readable = true;
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
@@ -114,6 +115,10 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
         break;
     case SR_ACTION_KIND(PURGE):
         print_named(object, "key", action->purge->key, action->purge->reason);
+        json_object_set_new(object, "decided", json_boolean(action->purge->is_decided));
+        if (action->purge->is_decided) {
+            output_result(NULL, "- decided, and carried out once every witness has that\n");
+        }
         break;
     default:
         break;
@@ -165,11 +170,17 @@ static int decide(struct command_context *ctx, bool confirms)
         ctx, confirms ? POLICY_SERVICE "Confirm" : POLICY_SERVICE "Cancel", REMOTE_CHANGE,
         &request.base, &strongroom__v1__policy_change_response__descriptor);
     const char *done = confirms ? "confirmed" : "canceled";
-    if (response->changed) {
-        policy_await_version(&ctx->remote, response->version);
+    uint64_t version = response->version;
+    if (response->awaits_witnesses) {
+        int code = purge_await(&ctx->remote, request.id);
+        if (code != EXIT_DONE) {
+            return code;
+        }
+    } else if (response->changed) {
+        policy_await_version(&ctx->remote, version);
     }
     output_result(json_pack("{ss sI sI}", "done", done, "id", (json_int_t)request.id, "version",
-                            (json_int_t)response->version),
+                            (json_int_t)version),
                   "%s: %s\n", id, done);
     return witness_await(&ctx->remote);
 }
@@ -199,7 +210,8 @@ const struct command pending_commands[] = {
         REMOTE_OPTIONS),
     COMMAND("pending confirm", "ID", confirm, "carry out a pending action now",
             "The client certificate must be in cluster.administrators, and must not be the "
-            "requester's.",
+            "requester's. A purge is carried out once every witness has the confirmation, and the "
+            "command waits for that.",
             OPTIONS(REASON_OPTION, OPTION("--yes", "do not prompt before a key is destroyed")),
             REMOTE_OPTIONS),
     COMMAND("pending cancel", "ID", cancel, "drop a pending action",

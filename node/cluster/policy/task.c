@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes the initial policy, the time that has elapsed, steps of indexes, and revocations. A
- * failed proposal is retried in the next round.
+ * Proposes the initial policy, the time that has elapsed, witnessed purges, steps of indexes, and
+ * revocations. A failed proposal is retried in the next round.
  */
 #include "node/cluster/policy/task.h"
 
@@ -9,9 +9,13 @@
 #include "base/secret.h"
 #include "proto/command.h"
 #include "proto/lineage.h"
+#include "proto/pending_action.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/policy/diff.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
@@ -55,7 +59,9 @@ static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__Policy
     uint64_t min_ms = sr_grace_periods_next_ms(erasure, hidden);
     for (size_t i = 0; i < state->n_pending; i++) {
         uint64_t left_ms = state->pending[i]->grace_period_ms - state->pending[i]->elapsed_ms;
-        min_ms = left_ms < min_ms ? left_ms : min_ms;
+        if (left_ms < min_ms && !sr_action_is_decided(state->pending[i])) {
+            min_ms = left_ms;
+        }
     }
     return min_ms;
 }
@@ -90,6 +96,58 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
     task->last_round_ms = sr_clock_monotonic_ms();
 }
 
+/* Apply would reject a purge, and audit that, in every round. */
+static bool may_lack_holds(const struct sr_controller_loop_options *node)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(node->store);
+    return sr_backup_may_lack_holds(membership, catalog, node->config->backup);
+}
+
+static bool is_pending(const Strongroom__V1__PolicyState *state, uint64_t id)
+{
+    for (size_t i = 0; i < state->n_pending; i++) {
+        if (state->pending[i]->id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The index is read after @state, so it includes every decision in that. */
+static void note_decided_purges(struct sr_policy_task *task, struct sr_store *store,
+                                const Strongroom__V1__PolicyState *state)
+{
+    for (size_t i = 0; i < state->n_pending; i++) {
+        if (sr_action_is_decided(state->pending[i])) {
+            task->purge_ids[task->purge_count++] = state->pending[i]->id;
+        }
+    }
+    task->purge_index = sr_store_control_index(store);
+}
+
+/* A purge whose proposal fails is noted again in the next round. */
+static void finish_purges(struct sr_policy_task *task,
+                          const struct sr_controller_loop_options *node,
+                          const Strongroom__V1__PolicyState *state)
+{
+    if (task->purge_count == 0) {
+        note_decided_purges(task, node->store, state);
+    }
+    if (task->purge_count == 0 || !node->is_witnessed(node->arg, task->purge_index) ||
+        may_lack_holds(node)) {
+        return;
+    }
+    enum sr_api_error error = SR_API_NONE;
+    for (size_t i = 0; error == SR_API_NONE && i < task->purge_count; i++) {
+        if (is_pending(state, task->purge_ids[i])) {
+            error = propose(node->proposer, node->config->name,
+                            SR_POLICY_CHANGE(FINISH_PURGE, finish_purge, task->purge_ids[i]));
+        }
+    }
+    task->purge_count = 0;
+}
+
 static void advance_indexes(const struct sr_controller_loop_options *node)
 {
     uint64_t until_ms = sr_clock_monotonic_ms() + INDEX_ROUND_MS;
@@ -112,6 +170,7 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
     sr_consensus_info(node->consensus, &info);
     if (!info.is_leader) {
         task->counting_term = 0;
+        task->purge_count = 0;
         return;
     }
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
@@ -119,6 +178,7 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
         init(node);
     } else {
         count_time(task, node, &info, next_due_ms(node->store, state));
+        finish_purges(task, node, state);
         advance_indexes(node);
     }
 }

@@ -1,18 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Performs the leader's share of the policy, on the controller's thread: gives a new cluster its
- * policy, and counts the grace periods of all pending actions (decision 0133).
+ * policy, counts the grace periods of all pending actions (decision 0133), and has decided purges
+ * carried out once they are witnessed (decision 0209).
  */
 #ifndef SR_NODE_CLUSTER_POLICY_TASK_H
 #define SR_NODE_CLUSTER_POLICY_TASK_H
 
 #include "node/cluster/controller_loop.h"
+#include "proto/limits.h"
 
-/* Time for the grace periods that is not committed yet. Initialize to zero. */
+/* Initialize to zero. */
 struct sr_policy_task {
     uint64_t counting_term; /* 0: not counting */
-    uint64_t counted_ms;
+    uint64_t counted_ms;    /* for the grace periods, and not committed yet */
     uint64_t last_round_ms; /* monotonic */
+    /* The decided purges that the leader waits for, and a log index that includes their decisions.
+     * Those that are decided meanwhile come next, so that they cannot prolong this wait. */
+    uint64_t purge_ids[SR_PENDING_ACTIONS_MAX];
+    size_t purge_count;
+    uint64_t purge_index;
 };
 
 /* Runs one round. Blocks while it proposes. */

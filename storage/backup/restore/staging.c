@@ -438,6 +438,10 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
         SR_TRY(
             sr_control_install_select_after_keys(install, writer->store, options->stale_keys, err));
     }
+    if (staged->control_index > staged->state.applied_index) {
+        SR_TRY(
+            sr_control_install_select_purges(install, writer->store, staged->state.revision, err));
+    }
     SR_TRY(sr_control_install_rules(install, writer->store, err));
     if (options->drops_policy) {
         SR_TRY(sr_policy_state_drop_settings(writer->store, err));

@@ -55,17 +55,24 @@ static void drop_indexes(struct sr_control_install *install)
     sr_buf_wipe(&install->merged_list);
 }
 
-/* A person who has returned after such an erasure loses nothing by its repetition, because the new
- * records have a later key than @keys. That is not so for the rows of an earlier cluster. */
-int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
-                                         struct sr_keys_point keys, struct sr_err *err)
+/* Drops the indexes, so that newer_list can grow, and reads the own rows, which opening may have
+ * skipped. */
+static int begin_selection(struct sr_control_install *install, struct sr_store *store,
+                           struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     drop_indexes(install);
     sr_buf_wipe(&install->own_list);
     SR_TRY(sr_view_open(store, &view, err));
-    SR_TRY(sr_control_read(view, 0, &install->own_list, err));
+    return sr_control_read(view, 0, &install->own_list, err);
+}
 
+/* A person who has returned after such an erasure loses nothing by its repetition, because the new
+ * records have a later key than @keys. That is not so for the rows of an earlier cluster. */
+int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
+                                         struct sr_keys_point keys, struct sr_err *err)
+{
+    SR_TRY(begin_selection(install, store, err));
     struct sr_control_index own = sr_control_index_of(sr_buf_bytes(&install->own_list));
     struct sr_control_rows rows =
         sr_control_rows_of(&own, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE));
@@ -103,6 +110,21 @@ int sr_control_install_select_unknown(struct sr_control_install *install, struct
     sr_control_index_close(&stored);
     if (install->own_list.size == 0) { /* there were no other sources, so it was not read */
         install->own_list = SR_TAKE(list);
+    }
+    sr_control_merge(&install->newer_list);
+    sr_control_install_index(install);
+    return SR_OK;
+}
+
+int sr_control_install_select_purges(struct sr_control_install *install, struct sr_store *store,
+                                     int64_t revision, struct sr_err *err)
+{
+    SR_TRY(begin_selection(install, store, err));
+    struct sr_reader reader = sr_reader_of(install->own_list.data, install->own_list.size);
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        if (row.id[0] == SR_CONTROL_KIND(PURGE) && row.revision > revision) {
+            sr_control_row_pack(&row, &install->newer_list);
+        }
     }
     sr_control_merge(&install->newer_list);
     sr_control_install_index(install);
@@ -306,9 +328,11 @@ static struct sr_control_installed count_rows(const struct sr_control_install *i
             newer_rows(install, SR_CONTROL_KIND(REVOCATION), SR_CONTROL_KIND(REVOCATION)).count,
         .erasures = newer_rows(install, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE)).count,
         .held_erasures = install->held_erasures,
-        .conflicting_erasures = install->conflicting_erasures};
-    counts.policy =
-        install->newer.count - counts.users - counts.holds - counts.revocations - counts.erasures;
+        .conflicting_erasures = install->conflicting_erasures,
+        .purges = newer_rows(install, SR_CONTROL_KIND(PURGE), SR_CONTROL_KIND(PURGE)).count,
+        .held_purges = install->held_purges};
+    counts.policy = install->newer.count - counts.users - counts.holds - counts.revocations -
+                    counts.erasures - counts.purges;
     return counts;
 }
 
@@ -322,10 +346,12 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
     }
     enter_store(install, store);
     SR_TRY(audit_rows(install, err));
+    /* Hiding or showing a subject writes its values again, which would save them from a purge. */
+    SR_TRY(sr_control_install_purges(install, err));
     SR_TRY(sr_control_install_subjects(install, keys, err));
     SR_TRY(sr_control_install_indexes(install, err));
-    SR_TRY(store_rows(install,
-                      newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(ERASURE)), err));
+    SR_TRY(store_rows(install, newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(PURGE)),
+                      err));
     SR_TRY(sr_control_show_held_subjects(install, err));
     *ret = count_rows(install);
     return sr_control_install_flush(install, err);

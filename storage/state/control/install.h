@@ -5,8 +5,8 @@
  *
  *   1. open      selects the rows that are newer than the store's own;
  *   2. rules     installs those of users, the policy, holds, revocations, and pending actions;
- *   3. finish    installs those of subjects and indexes, which change records; stores the rows,
- *                and audits them.
+ *   3. finish    installs those of purges, subjects, and indexes, which change records; stores the
+ *                rows, and audits them.
  *
  * A restore deletes the records of erased subjects between steps 2 and 3. It needs the holds and
  * the retention for that, and step 3 needs its subject keys.
@@ -35,6 +35,8 @@ struct sr_control_installed {
     uint64_t held_erasures;
     /* Those that were not, because the store cannot have their subject pattern beside its own. */
     uint64_t conflicting_erasures;
+    uint64_t purges;
+    uint64_t held_purges; /* those that a legal hold has prevented */
 };
 
 /* The log entry as of which a restore has the subject keys. Zeros: they came with the records. */
@@ -55,6 +57,11 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
  * before step 2. Fails as sr_control_read. */
 int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
                                          struct sr_keys_point keys, struct sr_err *err);
+/* For a restore that stops at @revision within an archive, and so has that archive's later rows.
+ * Also selects the store's own rows of the purges after @revision. Otherwise as the previous one.
+ */
+int sr_control_install_select_purges(struct sr_control_install *install, struct sr_store *store,
+                                     int64_t revision, struct sr_err *err);
 /* For a restore that has lost subject keys, which also show who is hidden or erased. Also selects
  * the store's own rows of the subjects that the remaining keys do not know. Call it after those are
  * imported, and before step 3. Fails as sr_control_read. */

@@ -93,6 +93,9 @@ int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_cha
         install_of(store, sr_buf_bytes(&changes->rows), sr_buf_bytes(&changes->replaced));
     int status =
         sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects, err);
+    if (status == SR_OK) {
+        status = sr_control_find_purged(install, &changes->purged_keys, err);
+    }
     sr_view_end(sr_writer_view(store)); /* no entry is published, which would end it */
     return status;
 }
@@ -102,6 +105,7 @@ void sr_control_changes_close(struct sr_control_changes *changes)
     sr_buf_wipe(&changes->rows);
     sr_buf_wipe(&changes->replaced);
     sr_buf_wipe(&changes->erased_subjects);
+    sr_buf_wipe(&changes->purged_keys);
     *changes = (struct sr_control_changes){0};
 }
 
@@ -205,7 +209,8 @@ static int record_result(const struct sr_control_install *install, struct sr_err
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     Strongroom__PromotionMerge merge = STRONGROOM__PROMOTION_MERGE__INIT;
     merge.rows = install->newer.count;
-    merge.omitted = install->omitted + install->held_erasures + install->conflicting_erasures;
+    merge.omitted = install->omitted + install->held_erasures + install->conflicting_erasures +
+                    install->held_purges;
     merge.losses = install->command->losses;
     merge.n_losses = install->command->n_losses;
     Strongroom__Membership next = *before;

@@ -20,6 +20,7 @@ struct sr_control_changes {
     struct sr_buf rows;
     struct sr_buf replaced;
     struct sr_buf erased_subjects;
+    struct sr_buf purged_keys;
     size_t count; /* of the rows */
 };
 
@@ -27,8 +28,8 @@ struct sr_control_changes {
  * @store lacks, and sets what they replace. Fails as sr_control_read. */
 int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
                               struct sr_control_changes *ret, struct sr_err *err);
-/* Then, for a flushed store without threads: sets the erased subjects. If a row needs that, it
- * scans all keys. Fails as the store, or as sr_control_rows_check. */
+/* Then, for a flushed store without threads: sets the erased subjects and the purged keys. If a row
+ * needs that, it scans all keys. Fails as the store, or as sr_control_rows_check. */
 int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_changes *changes,
                                    struct sr_err *err);
 void sr_control_changes_close(struct sr_control_changes *changes); /* wipes and zeroes it */

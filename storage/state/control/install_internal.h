@@ -27,6 +27,7 @@ struct sr_control_install {
     struct sr_arena arena;          /* for unpacked values; reset after each part */
     uint64_t held_erasures;
     uint64_t conflicting_erasures;
+    uint64_t held_purges;
     uint64_t omitted; /* see sr_control_install_omit */
 };
 
@@ -104,6 +105,14 @@ int sr_control_ensure_root(struct sr_control_install *install, struct sr_err *er
 /* The settings, holds, revocations, and pending actions. */
 int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err);
 int sr_control_install_indexes(struct sr_control_install *install, struct sr_err *err);
+
+/* ---- install_purges.c ---- */
+
+/* Scans the records for those that have a newer purge, and appends their keys to @out, as in
+ * ControlInstall.purged_keys. */
+int sr_control_find_purged(struct sr_control_install *install, struct sr_buf *out,
+                           struct sr_err *err);
+int sr_control_install_purges(struct sr_control_install *install, struct sr_err *err);
 
 /* ---- install_subjects.c ---- */
 

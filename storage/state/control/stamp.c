@@ -39,6 +39,15 @@ static void put_stamped(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_B
     put_row(store, row);
 }
 
+/* @list has one row. */
+static void put_listed(struct sr_store *store, const struct sr_buf *list)
+{
+    struct sr_control_row row;
+    struct sr_reader reader = sr_reader_of(list->data, list->size);
+    sr_check(sr_control_row_read(&reader, &row));
+    put_row(store, row);
+}
+
 /* ---- System records ---- */
 
 static void stamp_differences(struct sr_store *store, struct sr_buf *before_rows,
@@ -101,11 +110,8 @@ static void stamp_released(void *arg, const Strongroom__V1__LegalHold *hold)
 static void stamp_placed(void *store, const Strongroom__V1__LegalHold *hold)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
-    struct sr_control_row row;
     sr_control_list_hold(hold, &list);
-    struct sr_reader reader = sr_reader_of(list.data, list.size);
-    sr_check(sr_control_row_read(&reader, &row));
-    put_row(store, row);
+    put_listed(store, &list);
 }
 
 void sr_control_stamp_holds(struct sr_store *store, const struct sr_hold_set *before,
@@ -156,4 +162,20 @@ void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJEC
     Strongroom__ControlValue value = SR_CONTROL_VALUE(ERASURE, erasure, &row);
     row.pattern = sr_unconst(pattern);
     stamp_subject(store, SR_CONTROL_KIND(ERASURE), id, &value);
+}
+
+/* ---- Purges ---- */
+
+void sr_control_stamp_purge(struct sr_store *store, struct sr_bytes key,
+                            const Strongroom__V1__PurgeScope *scope)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf list = {0};
+    uint8_t key_id[SR_CONTROL_KEY_ID_BYTES];
+    sr_control_key_id(key, key_id);
+    Strongroom__ControlPurge row = STRONGROOM__CONTROL_PURGE__INIT;
+    row.key_id = (ProtobufCBinaryData){sizeof(key_id), key_id};
+    row.scope = sr_unconst(scope);
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(PURGE, purge, &row);
+    sr_control_list_value(&value, &list);
+    put_listed(store, &list);
 }

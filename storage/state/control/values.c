@@ -12,6 +12,7 @@
 #include "storage/erasure/subject_table.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/users_command.h"
+#include "storage/state/policy/purge.h"
 
 _Static_assert(SR_CONTROL_ID_BYTES == 1 + SR_SUBJECT_ID_BYTES, "an ID identifies its subject");
 
@@ -24,6 +25,13 @@ void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name
     sr_check(kind > 0 && kind <= UINT8_MAX && sr_sha256(name, digest, NULL) == SR_OK);
     ret[0] = (uint8_t)kind;
     memcpy(ret + 1, digest, SR_CONTROL_ID_BYTES - 1);
+}
+
+void sr_control_key_id(struct sr_bytes key, uint8_t ret[SR_CONTROL_KEY_ID_BYTES])
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(SR_CONTROL_KIND(PURGE), key, id);
+    memcpy(ret, id + 1, SR_CONTROL_KEY_ID_BYTES);
 }
 
 /* For names of several parts. Without the size, ("ab", "c") would be ("a", "bc"). */
@@ -57,6 +65,12 @@ static bool is_complete(const Strongroom__ControlValue *value)
         return value->rule->role != NULL && value->rule->rule != NULL;
     case SR_CONTROL_KIND(HIDDEN):
         return value->hidden->request != NULL;
+    case SR_CONTROL_KIND(PURGE):
+        return value->purge->key_id.len == SR_CONTROL_KEY_ID_BYTES &&
+               sr_purge_scope_is_valid(value->purge->scope);
+    case SR_CONTROL_KIND(PENDING):
+        return value->pending->kind_case != SR_ACTION_KIND(PURGE) ||
+               sr_purge_scope_is_valid(value->pending->purge->scope);
     default:
         return true;
     }
@@ -107,6 +121,12 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
     case SR_CONTROL_KIND(HIDDEN):
         sr_buf_append(name, value->hidden->request->subject.data,
                       value->hidden->request->subject.len);
+        return true;
+    case SR_CONTROL_KIND(PURGE):
+        /* With one row for each key, a merge would lose a purge of a diverged cluster. */
+        sr_buf_append(name, value->purge->key_id.data, value->purge->key_id.len);
+        sr_buf_append_u64(name, (uint64_t)value->purge->scope->revision);
+        sr_buf_append_u64(name, value->purge->scope->time_ms);
         return true;
     default:
         return false;

@@ -23,9 +23,13 @@
 #define SR_CONTROL_VALUE(KIND, field, value)                                                       \
     SR_ONEOF(Strongroom__ControlValue, STRONGROOM__CONTROL_VALUE, kind, KIND_##KIND, field, value)
 
+#define SR_CONTROL_KEY_ID_BYTES (SR_CONTROL_ID_BYTES - 1)
+
 /* Computes the ID of the row of @kind with @name. That of a subject ends with the subject's ID. */
 void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name,
                    uint8_t ret[SR_CONTROL_ID_BYTES]);
+/* Computes ControlPurge.key_id. */
+void sr_control_key_id(struct sr_bytes key, uint8_t ret[SR_CONTROL_KEY_ID_BYTES]);
 /* Lists the row that has @value, which must not be an erasure. */
 void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf *out);
 /* Lists the row of @hold, or of each of @holds. */

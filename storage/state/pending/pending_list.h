@@ -5,6 +5,8 @@
  *    requested ──► pending ──confirmed, or its grace period expires──► carried out by its feature
  *                     └──canceled, or replaced by another for the same object──► dropped
  *
+ * With witnesses, a purge stays in the list after that decision, until they have it.
+ *
  * Apply thread.
  */
 #ifndef SR_STORAGE_STATE_PENDING_PENDING_LIST_H

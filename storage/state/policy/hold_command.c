@@ -12,6 +12,8 @@
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/control/stamp.h"
+#include "storage/state/policy/purge.h"
 
 static enum sr_api_error check_request(struct sr_bytes name, const char *reason)
 {
@@ -113,16 +115,6 @@ void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__Pendi
     }
 }
 
-/* SR_NOT_FOUND: @key has no version, although this member may not have removed the last yet. */
-static int find_history(struct sr_view *view, struct sr_bytes key, int64_t *ret_revision,
-                        struct sr_err *err)
-{
-    struct sr_version newest;
-    SR_TRY(sr_view_get_any(view, key, INT64_MAX, &newest, err));
-    *ret_revision = newest.mod_revision;
-    return sr_view_check_retained(view, key, &newest, err);
-}
-
 int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
                          struct sr_err *err)
 {
@@ -138,33 +130,78 @@ int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__Pendin
             hold != NULL && hold->subject.len == name.size ? SR_API_NONE : SR_API_SUBJECT_NOT_HELD;
         return SR_OK;
     }
-    int status = find_history(step->change->view, name, &step->record_revision, err);
-    *step->error = hold != NULL             ? SR_API_SUBJECT_HELD
-                   : status == SR_NOT_FOUND ? SR_API_KEY_NOT_FOUND
-                                            : SR_API_NONE;
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    SR_TRY(sr_purge_find_version(step->change->view, name, INT64_MAX, &step->newest, err));
+    *step->error = hold != NULL                     ? SR_API_SUBJECT_HELD
+                   : step->newest.mod_revision == 0 ? SR_API_KEY_NOT_FOUND
+                                                    : SR_API_NONE;
+    return SR_OK;
 }
 
-int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
-                       struct sr_err *err)
+int sr_hold_release(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
+                    struct sr_err *err)
 {
     SR_TRY(sr_hold_action_check(step, action, err));
+    if (*step->error == SR_API_NONE) {
+        sr_retention_release(&step->edit, step->next, name_of(action));
+    }
+    return SR_OK;
+}
+
+/* This only has to include every case of sr_witnesses_collect, with which the leader decides. */
+static bool may_have_witnesses(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->standby) {
+            return true;
+        }
+    }
+    const struct sr_policy *policy = sr_policy_current(store);
+    return membership->rehearsal == NULL && policy != NULL && policy->backup != NULL &&
+           policy->backup->targets_count > 0;
+}
+
+int sr_hold_decide_purge(struct sr_hold_step *step, Strongroom__V1__PendingAction *action,
+                         bool *ret_waits, struct sr_err *err)
+{
+    *ret_waits = false;
+    SR_TRY(sr_hold_action_check(step, action, err));
+    if (*step->error == SR_API_NONE && sr_apply_may_lack_holds(step->change->store)) {
+        *step->error = SR_API_REMAINDER_UNREAD;
+    }
     if (*step->error != SR_API_NONE) {
         return SR_OK;
     }
-    if (!is_purge(action)) {
-        sr_retention_release(&step->edit, step->next, name_of(action));
-        return SR_OK;
+    /* A takeover has kept the request, but lost the version that it was to keep. No cluster has
+     * decided to remove the value that is current instead, so that one stays. */
+    Strongroom__V1__PurgeScope *scope = action->purge->scope;
+    if (sr_purge_scope_covers(scope, &step->newest)) {
+        scope->revision = step->newest.mod_revision;
+        scope->time_ms = step->newest.time_ms;
     }
-    if (sr_apply_may_lack_holds(step->change->store)) {
-        *step->error = SR_API_REMAINDER_UNREAD;
-        return SR_OK;
-    }
-    sr_audit_keys_add(&step->change->store->apply_context->audit.description.keys, SR_AUDIT_DELETE,
-                      name_of(action), (struct sr_bytes){0});
+    action->purge->is_decided = true;
+    *ret_waits = may_have_witnesses(step->change->store);
+    return *ret_waits ? SR_OK : sr_hold_finish_purge(step, action, err);
+}
+
+/* The record may have no version here. The row is needed anyway, because backups can have some. */
+int sr_hold_finish_purge(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
+                         struct sr_err *err)
+{
     struct sr_change change = *step->change; /* its revision ends before the state is installed */
-    sr_change_purge(&change, SR_PURGE_KEY, name_of(action), action->purge->revision);
-    SR_TRY(sr_change_end(&change, err));
-    /* Otherwise, a Range or a Watch at an earlier revision would still return the versions. */
-    return sr_compact(change.store, change.hash, sr_change_revision(&change), err);
+    struct sr_bytes key = name_of(action);
+    *step->error = sr_hold_of(step->edit.holds, key) != NULL ? SR_API_SUBJECT_HELD
+                   : sr_apply_may_lack_holds(change.store)   ? SR_API_REMAINDER_UNREAD
+                                                             : SR_API_NONE;
+    if (*step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    sr_audit_keys_add(&change.store->apply_context->audit.description.keys, SR_AUDIT_DELETE, key,
+                      (struct sr_bytes){0});
+    struct sr_purge_plan plan;
+    SR_TRY(sr_purge_plan(change.view, key, action->purge->scope, &plan, err));
+    SR_TRY(sr_purge_run(&change, key, plan, err));
+    sr_control_stamp_purge(change.store, key, action->purge->scope);
+    return SR_OK;
 }

@@ -15,7 +15,7 @@ struct sr_hold_step {
     Strongroom__V1__PolicyState *next; /* which the caller installs, unless there is an error */
     enum sr_api_error *error;
     struct sr_retention_edit edit; /* the caller opens, installs, and closes it */
-    int64_t record_revision;       /* of the newest version, after a purge is checked */
+    struct sr_version newest;      /* of the record, after a purge is checked */
 };
 
 /* Places the hold that @command has, and cancels the subject's erasure. */
@@ -27,8 +27,17 @@ void sr_hold_action_describe(struct sr_store *store, const Strongroom__V1__Pendi
 /* Sets the error if the release or purge @action is not possible now. */
 int sr_hold_action_check(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
                          struct sr_err *err);
-/* Checks it, and carries it out. */
-int sr_hold_action_run(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
-                       struct sr_err *err);
+/* Checks the release @action, and carries it out. */
+int sr_hold_release(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
+                    struct sr_err *err);
+
+/* Checks the purge @action, and marks it as decided. Sets @ret_waits if the cluster has witnesses.
+ * The caller then keeps it pending until they have it. Otherwise this carries it out. */
+int sr_hold_decide_purge(struct sr_hold_step *step, Strongroom__V1__PendingAction *action,
+                         bool *ret_waits, struct sr_err *err);
+/* Carries out the decided purge @action, and stamps its control row. Sets the error if its subject
+ * has a legal hold, or may have one in a remainder. */
+int sr_hold_finish_purge(struct sr_hold_step *step, const Strongroom__V1__PendingAction *action,
+                         struct sr_err *err);
 
 #endif

@@ -23,6 +23,7 @@
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/merge_action.h"
 #include "storage/state/policy/policy_effects.h"
+#include "storage/state/policy/purge.h"
 #include "storage/state/policy/revocations.h"
 
 /* In PolicyChangeResponse. IndexChangeResponse has the same pending_id. */
@@ -30,7 +31,8 @@ enum {
     RESPONSE_VERSION = 2,
     RESPONSE_PENDING_ID = 3,
     RESPONSE_CHANGED = 4,
-    RESPONSE_DICTIONARY_VERSION = 5
+    RESPONSE_DICTIONARY_VERSION = 5,
+    RESPONSE_AWAITS_WITNESSES = 6
 };
 /* Each value in an audit entry is truncated to this. */
 #define AUDITED_VALUE_BYTES 480
@@ -43,15 +45,18 @@ struct step {
     const struct sr_policy *current; /* the defaults if there is none */
     Strongroom__V1__PolicyState next;
     struct sr_pending_list pending;
-    struct sr_discard discard; /* these two are for an action that is added */
+    struct sr_discard discard; /* these three are for an action that is added */
     Strongroom__V1__PendingPurge purge;
+    struct sr_purge_scope scope;
+    uint64_t finished_purges[SR_PENDING_ACTIONS_MAX];
     struct sr_index_editor *indexes;
     uint64_t *revoked;       /* owned; NULL unless the command adds revocations */
     struct sr_policy policy; /* the one that is requested or carried out, and its settings */
     struct sr_policy_settings settings;
     struct sr_hold_step holds;
     char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
-    uint64_t pending_id; /* these three are for the response */
+    uint64_t pending_id; /* these four are for the response */
+    bool awaits_witnesses;
     uint32_t dictionary_version;
     bool is_changed;
     enum sr_api_error error;
@@ -196,11 +201,38 @@ static int run_merge(struct step *step, const Strongroom__V1__PendingMerge *merg
     return sr_merge_action_inherit(step->store, merge, step->err);
 }
 
+/* Sets step->awaits_witnesses if @action must be pending until they have this decision. Otherwise a
+ * takeover could lack it, and keep versions that this cluster has removed. */
+static int decide_purge(struct step *step, Strongroom__V1__PendingAction *action)
+{
+    step->awaits_witnesses = action->purge->is_decided;
+    if (!action->purge->is_decided) {
+        SR_TRY(sr_hold_decide_purge(&step->holds, action, &step->awaits_witnesses, step->err));
+    }
+    if (step->awaits_witnesses) {
+        sr_audit_detail(&step->store->apply_context->audit.description, "awaits", "witnesses");
+    }
+    return SR_OK;
+}
+
+static int run_purge(struct step *step, Strongroom__V1__PendingAction *action)
+{
+    SR_TRY(decide_purge(step, action));
+    if (step->awaits_witnesses) {
+        step->pending_id = action->id;
+    } else {
+        sr_pending_remove(&step->pending, action);
+    }
+    return SR_OK;
+}
+
 /* The state may have changed since the request, so this can set step->error. */
-static int carry_out(struct step *step, const Strongroom__V1__PendingAction *action,
+static int carry_out(struct step *step, Strongroom__V1__PendingAction *action,
                      const char *operation)
 {
-    sr_pending_remove(&step->pending, action);
+    if (action->kind_case != SR_ACTION_KIND(PURGE)) {
+        sr_pending_remove(&step->pending, action);
+    }
     describe_action(step, operation, action);
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
@@ -213,8 +245,9 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
         step->error = sr_index_drop(step->indexes, action->drop_index);
         return SR_OK;
     case SR_ACTION_KIND(RELEASE_HOLD):
+        return sr_hold_release(&step->holds, action, step->err);
     case SR_ACTION_KIND(PURGE):
-        return sr_hold_action_run(&step->holds, action, step->err);
+        return run_purge(step, action);
     default:
         break;
     }
@@ -308,7 +341,7 @@ static int decide(struct step *step, const Strongroom__V1__PendingActionRequest 
                   bool confirms)
 {
     const char *operation = confirms ? "pending.confirm" : "pending.cancel";
-    const Strongroom__V1__PendingAction *action = sr_pending_by_id(&step->pending, request->id);
+    Strongroom__V1__PendingAction *action = sr_pending_by_id(&step->pending, request->id);
     struct sr_audit_description *description = name_entry(step, operation);
     int status = SR_OK;
     if (action == NULL) {
@@ -341,11 +374,11 @@ static int advance_erasures(struct step *step, uint64_t elapsed_ms)
 
 /* Returns the oldest action that is due, or NULL. A purge stays pending while a legal hold may be
  * unknown. It must not delay later actions, one of which may discard that remainder. */
-static const Strongroom__V1__PendingAction *find_due(const struct step *step)
+static Strongroom__V1__PendingAction *find_due(const struct step *step)
 {
     for (size_t i = 0; i < step->next.n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = step->next.pending[i];
-        if (action->elapsed_ms == action->grace_period_ms &&
+        Strongroom__V1__PendingAction *action = step->next.pending[i];
+        if (action->elapsed_ms == action->grace_period_ms && !sr_action_is_decided(action) &&
             (action->kind_case != SR_ACTION_KIND(PURGE) || !sr_apply_may_lack_holds(step->store))) {
             return action;
         }
@@ -356,7 +389,7 @@ static const Strongroom__V1__PendingAction *find_due(const struct step *step)
 static int apply_elapse(struct step *step, uint64_t elapsed_ms)
 {
     sr_pending_elapse(&step->pending, elapsed_ms);
-    const Strongroom__V1__PendingAction *due = find_due(step);
+    Strongroom__V1__PendingAction *due = find_due(step);
     SR_TRY(advance_erasures(step, elapsed_ms));
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     audit->skip_entry = due == NULL;
@@ -365,6 +398,40 @@ static int apply_elapse(struct step *step, uint64_t elapsed_ms)
     }
     if (due != NULL && step->error != SR_API_NONE) { /* it would fail again, so it is dropped */
         sr_audit_detail(&audit->description, "failed", "%s", sr_audit_outcome(step->error));
+        step->error = SR_API_NONE;
+    }
+    return SR_OK;
+}
+
+/* Lets the command that waits for a purge distinguish its success from its cancellation. */
+static void note_finished(struct step *step, uint64_t id)
+{
+    size_t count = 0;
+    size_t first = step->next.n_finished_purges == SR_PENDING_ACTIONS_MAX ? 1 : 0;
+    for (size_t i = first; i < step->next.n_finished_purges; i++) {
+        step->finished_purges[count++] = step->next.finished_purges[i];
+    }
+    step->finished_purges[count++] = id;
+    step->next.finished_purges = step->finished_purges;
+    step->next.n_finished_purges = count;
+}
+
+/* Only the leader knows what the standbys have, so it vouches for the witnesses. */
+static int finish_purge(struct step *step, uint64_t id)
+{
+    const Strongroom__V1__PendingAction *action = sr_pending_by_id(&step->pending, id);
+    struct sr_audit_description *description = name_entry(step, "pending.finish");
+    if (action == NULL || !sr_action_is_decided(action) || step->command->user != NULL) {
+        step->error = SR_API_ACTION_NOT_PENDING;
+        return SR_OK;
+    }
+    sr_pending_remove(&step->pending, action);
+    describe_action(step, "pending.finish", action);
+    SR_TRY(sr_hold_finish_purge(&step->holds, action, step->err));
+    if (step->error == SR_API_NONE) {
+        note_finished(step, id);
+    } else if (step->error == SR_API_SUBJECT_HELD) { /* it is dropped, as a due one is */
+        sr_audit_detail(description, "failed", "%s", sr_audit_outcome(step->error));
         step->error = SR_API_NONE;
     }
     return SR_OK;
@@ -468,19 +535,28 @@ static int request_named(struct step *step, const char *operation,
     const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
     bool is_purge = wanted.kind_case == SR_ACTION_KIND(PURGE);
     if (is_purge) {
-        wanted.purge->revision = step->holds.record_revision;
+        sr_purge_scope_init(&step->scope, step->store, &step->holds.newest);
+        wanted.purge->scope = &step->scope.message;
     }
     /* The record has changed, so the new request covers more versions than the earlier one. */
-    if (is_purge && earlier != NULL && earlier->purge->revision != wanted.purge->revision) {
+    if (is_purge && earlier != NULL &&
+        earlier->purge->scope->revision != wanted.purge->scope->revision) {
         sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
         sr_pending_remove(&step->pending, earlier);
         earlier = NULL;
     }
     if (earlier != NULL) {
         step->pending_id = earlier->id;
-    } else if (step->current->erasure.grace_period_ms == 0) {
-        return sr_hold_action_run(&step->holds, &wanted, step->err);
+        step->awaits_witnesses = sr_action_is_decided(earlier);
+    } else if (step->current->erasure.grace_period_ms > 0) {
+        (void)add_action(step, wanted);
+    } else if (!is_purge) {
+        return sr_hold_release(&step->holds, &wanted, step->err);
     } else {
+        SR_TRY(decide_purge(step, &wanted));
+        if (!step->awaits_witnesses) {
+            return SR_OK;
+        }
         (void)add_action(step, wanted);
     }
     sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
@@ -619,6 +695,8 @@ static int dispatch(struct step *step)
                              SR_ACTION(RELEASE_HOLD, release_hold, change->release_hold));
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE) {
         return request_purge(step, change->purge);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_FINISH_PURGE) {
+        return finish_purge(step, change->finish_purge);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_DISCARD) {
         return request_discard(step, change->discard);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_MERGE) {
@@ -654,6 +732,8 @@ static void respond(const struct step *step, struct sr_reply *reply)
                        is_policy && step->is_changed);
     sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_DICTIONARY_VERSION),
                        step->dictionary_version);
+    sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_AWAITS_WITNESSES),
+                       step->awaits_witnesses);
 }
 
 static void step_close(struct step *step)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/internal_key.h"
 #include "proto/message.h"
 #include "proto/pending_action.h"
 #include "proto/subject.h"
@@ -16,6 +17,7 @@
 #include "storage/state/control/stamp.h"
 #include "storage/state/index/extract.h"
 #include "storage/state/policy/merge_action.h"
+#include "storage/state/policy/purge.h"
 
 enum { CACHED_VERSION };
 
@@ -48,8 +50,11 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
     case SR_ACTION_KIND(DROP_INDEX):
         return action->drop_index[0] != 0;
     case SR_ACTION_KIND(RELEASE_HOLD):
+        return true; /* checked again when it is carried out */
     case SR_ACTION_KIND(PURGE):
-        return true; /* checked again when they are carried out */
+        return action->purge->key.len > 0 && action->purge->key.len <= SR_HOLD_NAME_BYTES_MAX &&
+               !sr_key_is_internal(sr_bytes_from(action->purge->key)) &&
+               sr_purge_scope_is_valid(action->purge->scope);
     default:
         break;
     }
@@ -65,6 +70,7 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
                     (state->version > 0) == (state->n_settings > 0) &&
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
+                    state->n_finished_purges <= SR_PENDING_ACTIONS_MAX &&
                     state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
                     are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {

@@ -97,12 +97,13 @@ def test_retained_versions_survive_compactions_and_restores(deployment, tmp_path
     cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db")
     assert b"bed rest" not in (tmp_path / "etcd.db").read_bytes()
     before = deployment.revision()
-    request_and_confirm(cluster, "purge", KEY)
-    assert values(cluster) == []
     cluster.apply_policy({"storage.retention": None})
+    put(node, b"lock", b"")
     deployment.wait_backed_up()
     restore(deployment, "--at", str(before))
     check()
+    request_and_confirm(cluster, "purge", KEY)
+    assert values(cluster) == []
 
 
 @pytest.mark.parametrize("options", [(), ("--new-policy",)])

@@ -106,4 +106,12 @@ static inline Strongroom__Command *policy_purge(const char *key)
     return command;
 }
 
+static inline Strongroom__Command *policy_finish_purge(uint64_t id)
+{
+    Strongroom__Command *command =
+        policy_command(NULL, STRONGROOM__V1__POLICY_CHANGE__CHANGE_FINISH_PURGE);
+    command->policy->finish_purge = id;
+    return command;
+}
+
 #endif

@@ -144,7 +144,12 @@ static void a_due_purge_waits_for_a_later_discard(void **state)
     pass_grace_period();
     expect(SR_REMAINDER_NONE, 1);
     assert_int_equal(sr_store_revision(fixture->store), revision);
-    applied(fixture, policy_elapse(0));
+    applied(fixture, policy_elapse(0)); /* decides it */
+    report_backup(2);
+    rejected(policy_finish_purge(1), SR_API_REMAINDER_UNREAD);
+    applied(fixture, discard(OTHER));
+    pass_grace_period();
+    applied(fixture, policy_finish_purge(1));
     expect(SR_REMAINDER_NONE, 0);
     assert_int_equal(sr_store_revision(fixture->store), revision + 1); /* the purge marker */
 }
