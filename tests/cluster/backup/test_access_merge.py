@@ -2,6 +2,7 @@
 """Tests that `access merge` carries over what a takeover has missed at a target, and never widens access
 (docs/operations/takeovers.md)."""
 
+import hashlib
 import json
 import re
 import shutil
@@ -9,6 +10,7 @@ import shutil
 import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
+from harness.backup.purges import confirm, request_purge
 from harness.backup.remainders import superseded, targets, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
@@ -130,6 +132,19 @@ def test_a_merge_does_not_undo_a_later_change_of_the_running_cluster(site):
     run(new, "user delete ann", "user add ann --no-password")
     done = accept(site, new, merge(site, new))
     assert (done.returncode, texts(done), users(new)) == (0, [], ["ann"]), done.stdout + done.stderr
+
+
+def test_a_purge_is_listed_and_a_pending_one_is_canceled_only_if_it_was(site):
+    carried_out, canceled = (request_purge(site.cluster, f"person/{i}/notes") for i in (1, 2))
+
+    def change(old):
+        confirm(old, carried_out)
+        run(old, f"pending cancel {canceled}")
+    new = miss(site, change)
+    done = accept(site, new, merge(site, new))
+    digest = hashlib.sha256(b"person/1/notes").hexdigest()[:16]
+    assert texts(done, "not_merged") == [f"new purge of the key whose SHA-256 starts with {digest}"]
+    assert [action["key"] for action in cli_json(new, "pending", "list")] == ["person/1/notes"]
 
 
 def test_the_release_of_a_hold_waits_for_the_grace_period(site):

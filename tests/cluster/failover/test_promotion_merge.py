@@ -13,6 +13,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import failover
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
+from harness.backup.purges import KEY, RETENTION, confirm, request_purge, values
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, UNREADABLE_BACKUPS, digest_of, losses, wait_announced
 from harness.backup.witnesses import unwitnessed
@@ -146,6 +147,30 @@ def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
     failover.promote(cluster)
     assert (users(cluster), cluster.get("staff/1/notes")) == ([], "")
     assert any("sets=erasure" in detail for detail in merge_entries(cluster))
+
+
+def test_a_purge_waits_for_the_standbys_and_a_lagging_one_repeats_it(site):
+    cluster, [standby] = site.cluster, site.standbys
+    site.run()
+    cluster.apply_policy(RETENTION)
+    run(cluster, f"put {KEY} misfiled")
+    stop_standbys(site)
+    stale = shutil.copytree(standby.data_dir, site.path / "stale")
+    run(cluster, f"put {KEY} correct")
+    assert "decided, but not yet at the region" in confirm(cluster, request_purge(cluster), check=False).stderr
+    back_up_changes(cluster)
+    assert values(cluster) == ["correct", "misfiled"]
+
+    standby.start()
+    wait_for(lambda: values(cluster) == ["correct"], "the purge")
+    back_up_changes(cluster)
+    site.first.kill()
+    standby.kill()
+    shutil.rmtree(standby.data_dir)
+    stale.rename(standby.data_dir)
+    start_standbys(site)
+    failover.promote(cluster)
+    assert (values(cluster), cluster.get(KEY), cli_json(cluster, "pending", "list")) == ([], "", [])
 
 
 def test_a_target_that_cannot_be_read_needs_consent(site):

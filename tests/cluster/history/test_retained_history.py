@@ -204,22 +204,6 @@ def test_a_restore_to_an_earlier_point_has_the_latest_holds_and_no_canceled_purg
     assert ([one["subject"] for one in run(cluster, "hold", "list")], run(cluster, "pending", "list")) == (["person/3/"], [])
 
 
-def test_a_restore_within_a_backup_repeats_an_earlier_purge(deployment):
-    cluster, node = start(deployment)
-    with one_incremental_backup(deployment):
-        cluster.apply_policy(RETENTION)
-        for value in b"rest", b"walk":
-            put(node, KEY.encode(), value)
-            put(node, b"person/2/plan", value)
-        purge = json.loads(unwitnessed(cluster, f"purge {KEY} --reason mistake --json").stdout)["pending_id"]
-        unwitnessed(cluster, f"pending confirm {purge}", client="root")
-        point = put(node, b"lock", b"")
-        put(node, b"lock", b"")
-    assert restore_new_cluster(deployment, "--at", str(point)).returncode == 0
-    deployment.start()
-    assert values(cluster) == ["walk"] and values(cluster, "person/2/plan") == ["walk", "rest"]
-
-
 @pytest.mark.parametrize("compacts_again", [False, True])
 def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment, tmp_path, compacts_again):
     cluster, node = start(deployment)

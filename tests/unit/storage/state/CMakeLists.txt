@@ -28,3 +28,4 @@ strongroom_test(key_ranges auth/test_key_ranges.c sr_archive LABELS single-threa
 strongroom_test(state_users auth/test_users.c sr_archive LABELS single-threaded)
 strongroom_test(state_policy policy/test_policy.c sr_archive LABELS single-threaded)
 strongroom_test(control_install control/test_install.c sr_archive)
+strongroom_test(control_purges control/test_install_purges.c sr_archive)

@@ -1,101 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Tests the stamping of control rows, and their installation in another store.
- *
- * The two stores apply some commands together, and then diverge. Both have one generation, so the
- * log index orders their changes: `later` puts a store's next changes above all of the other's.
  */
 #include <sys/stat.h>
 
 #include "base/log.h"
-#include "storage/mvcc/control/control_table.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/auth/users_command.h"
 #include "storage/state/auth/users_state.h"
-#include "storage/state/control/install.h"
-#include "storage/state/control/install_command.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/control/values.h"
 #include "storage/state/index/build.h"
-#include "tests/unit/storage/archive_fixture.h"
-#include "tests/unit/storage/cluster_commands.h"
-#include "tests/unit/storage/policy_commands.h"
-#include "tests/unit/storage/state/erasure/subject_commands.h"
+#include "tests/unit/storage/state/control/two_stores.h"
 #include "tests/unit/storage/user_commands.h"
 
-#define POLICY "erasure.subjects[0]=p/*/ erasure.grace_period=100ms"
-#define READ   AUTHPB__PERMISSION__TYPE__READ
-#define LIST   SR_AUTO(sr_buf_close) struct sr_buf
-
-static struct fixture own;
-static struct fixture other;
-static struct sr_err failure;
-#define OK(call) fixture_ok(call, &failure)
-
-/* ---- Two stores ---- */
-
-static void both(const Strongroom__Command *command)
-{
-    applied(&own, command);
-    applied(&other, command);
-}
-
-static void later(struct fixture *fixture)
-{
-    const struct fixture *second = fixture == &own ? &other : &own;
-    while (sr_store_applied_index(fixture->store) < sr_store_applied_index(second->store)) {
-        OK(sr_store_apply_empty(fixture->store, sr_store_applied_index(fixture->store) + 1,
-                                COMMANDS_TERM, &failure));
-    }
-}
-
-static int open_both(void **state)
-{
-    (void)state;
-    fixture_init(&own);
-    fixture_init(&other);
-    fixture_open(&own);
-    fixture_open(&other);
-    both(policy_init(POLICY));
-    return 0;
-}
-
-static int close_both(void **state)
-{
-    (void)state;
-    (void)teardown(&(void *){&own});
-    return teardown(&(void *){&other});
-}
-
-static struct sr_buf rows_of(struct fixture *fixture)
-{
-    struct sr_buf rows = {0};
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    fixture_flush(fixture);
-    OK(sr_view_open(fixture->store, &view, &failure));
-    OK(sr_control_read(view, 0, &rows, &failure));
-    return rows;
-}
-
-static struct sr_control_installed install_rows(struct fixture *into, const struct sr_buf *rows,
-                                                struct sr_keys_point keys)
-{
-    struct sr_audit_origin origin = {.time_ms = 1000};
-    struct sr_control_installed installed;
-    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
-    fixture_flush(into);
-    OK(sr_control_install_open(into->store, sr_buf_bytes(rows), &origin, &install, &failure));
-    OK(sr_control_install_rules(install, into->store, &failure));
-    OK(sr_control_install_finish(install, into->store, keys, &installed, &failure));
-    fixture_reopen(into); /* checks the state, and the digests of its tables */
-    return installed;
-}
-
-static struct sr_control_installed merge_other(void)
-{
-    LIST rows = rows_of(&other);
-    return install_rows(&own, &rows, (struct sr_keys_point){0});
-}
+#define READ AUTHPB__PERMISSION__TYPE__READ
 
 /* As merge_other, but as if a later cluster had made all of those changes. */
 static struct sr_control_installed merge_successor(void)
@@ -141,16 +60,6 @@ static const char *users_text(struct fixture *fixture)
 static struct sr_subject_info subject_of(const char *prefix)
 {
     return sr_subject_info_of(own.store->subjects, sr_bytes_of(prefix));
-}
-
-static size_t live_records(const char *key)
-{
-    return (size_t)read_range(&own, range_request(key, ""))->count;
-}
-
-static void put_record(struct fixture *fixture, const char *key)
-{
-    applied(fixture, encrypted(fixture, put_text(key, "{\"n\":1}")));
 }
 
 static void erase_completely(struct fixture *fixture, const char *subject)
@@ -650,58 +559,11 @@ static void a_row_with_the_value_of_another_name_is_rejected(void **state)
 
 /* ---- In a promotion ---- */
 
-static Strongroom__Command *install_command(const struct sr_control_changes *changes)
-{
-    static uint8_t random[SR_KEY_BYTES] = {1};
-    Strongroom__Command *command = command_new();
-    Strongroom__ControlInstall *install = commands_alloc(sizeof(*install));
-    strongroom__control_install__init(install);
-    install->rows = sr_binary_from(sr_buf_bytes(&changes->rows));
-    install->replaced = sr_binary_from(sr_buf_bytes(&changes->replaced));
-    install->erased_subjects = sr_binary_from(sr_buf_bytes(&changes->erased_subjects));
-    install->random = (ProtobufCBinaryData){sizeof(random), random};
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL;
-    command->control_install = install;
-    return command;
-}
-
-static void add_standby(void)
-{
-    Strongroom__MemberInfo *members[] = {in_region(1, "east", false), in_region(2, "west", true)};
-    both(init_members(2, members));
-}
-
-/* Returns what `own` lacks of `other`, as its promotion would find it. */
-static struct sr_control_changes later_changes(void)
-{
-    struct sr_control_changes changes = {0};
-    LIST rows = rows_of(&other);
-    fixture_flush(&own);
-    OK(sr_control_changes_select(own.store, sr_buf_bytes(&rows), &changes, &failure));
-    OK(sr_control_changes_find_erased(own.store, &changes, &failure));
-    return changes;
-}
-
-/* Promotes `own` with @changes, and returns the error of their install. */
-static enum sr_api_error promote_with(const struct sr_control_changes *changes)
-{
-    LIST batch = {0};
-    batch_add(&batch, promotion_of_west(&own));
-    batch_add(&batch, install_command(changes));
-    OK(apply_batch(&own, &batch, &failure));
-    assert_int_equal(outcomes.list[0].error, SR_API_NONE);
-    fixture_flush(&own);
-    fixture_reopen(&own);
-    return outcomes.list[1].error;
-}
-
 static uint64_t omitted_changes(void)
 {
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(own.store);
     return membership->merge->omitted;
 }
-
-#define CHANGES SR_AUTO(sr_control_changes_close) struct sr_control_changes
 
 static void a_promotion_installs_rows_only_in_its_own_entry(void **state)
 {
