@@ -85,17 +85,21 @@ static struct sr_control_install *install_of(struct sr_store *store, struct sr_b
     return install;
 }
 
+static int scan_records(struct sr_control_install *install, struct sr_control_changes *changes,
+                        struct sr_err *err)
+{
+    SR_TRY(
+        sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects, err));
+    return sr_control_find_purged(install, &changes->purged_keys, err);
+}
+
 int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_changes *changes,
                                    struct sr_err *err)
 {
     SR_AUTO_PTR(sr_control_install_close)
     struct sr_control_install *install =
         install_of(store, sr_buf_bytes(&changes->rows), sr_buf_bytes(&changes->replaced));
-    int status =
-        sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects, err);
-    if (status == SR_OK) {
-        status = sr_control_find_purged(install, &changes->purged_keys, err);
-    }
+    int status = scan_records(install, changes, err);
     sr_view_end(sr_writer_view(store)); /* no entry is published, which would end it */
     return status;
 }

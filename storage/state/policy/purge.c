@@ -46,13 +46,18 @@ bool sr_purge_scope_covers(const Strongroom__V1__PurgeScope *scope,
 
 /* ---- Versions ---- */
 
+/* SR_NOT_FOUND, without @err: there is none. */
+static int find_retained(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                         struct sr_version *ret, struct sr_err *err)
+{
+    SR_TRY(sr_view_get_any(view, key, revision, ret, err));
+    return sr_view_check_retained(view, key, ret, err);
+}
+
 int sr_purge_find_version(struct sr_view *view, struct sr_bytes key, int64_t revision,
                           struct sr_version *ret, struct sr_err *err)
 {
-    int status = sr_view_get_any(view, key, revision, ret, err);
-    if (status == SR_OK) {
-        status = sr_view_check_retained(view, key, ret, err);
-    }
+    int status = find_retained(view, key, revision, ret, err);
     if (status == SR_NOT_FOUND) {
         *ret = (struct sr_version){0};
         return SR_OK;

@@ -38,7 +38,6 @@ def start(site):
 
 def restore(site, point):
     """Returns the new cluster, and the result of the command."""
-    site.first.kill()
     new = site.spare()
     done = site.restore_on(new, "--at", str(point), "-o", "json")
     assert done.returncode == 0, done.stdout + done.stderr
@@ -90,6 +89,7 @@ def test_a_restore_to_an_earlier_point_repeats_a_purge(site, point, kept):
     points["correct"] = cluster.revision()
     confirm(cluster, request_purge(cluster))
     assert values(cluster) == ["correct"]
+    site.first.kill()
     new, done = restore(site, points[point])
     assert findings(done)["merged"]["purges"] == 1
     assert (values(new), values(new, OTHER), cli_json(new, "pending", "list")) == (kept, ["second", "first"], [])
@@ -116,6 +116,7 @@ def test_so_does_a_restore_within_the_backup_that_has_the_purge(site, point):
         assert site.first.stop() == 0  # a backup ends at the last flush
     cluster.start()
     site.back_up(cluster)
+    site.first.kill()
     new, _ = restore(site, points[point])
     assert (values(new), values(new, OTHER)) == (["correct"], ["second", "first"])
 
