@@ -67,7 +67,9 @@ static Strongroom__Command *discard(uint64_t cluster_id)
 {
     Strongroom__Command *command =
         policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_DISCARD);
-    command->policy->discard = cluster_id;
+    static Strongroom__V1__DiscardRemainder request = STRONGROOM__V1__DISCARD_REMAINDER__INIT;
+    request.cluster_id = cluster_id;
+    command->policy->discard = &request;
     return command;
 }
 
