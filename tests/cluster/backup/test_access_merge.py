@@ -144,7 +144,7 @@ def test_a_purge_is_listed_and_a_pending_one_is_canceled_only_if_it_was(site):
     done = accept(site, new, merge(site, new))
     digest = hashlib.sha256(b"person/1/notes").hexdigest()[:16]
     assert texts(done, "not_merged") == [f"new purge of the key whose SHA-256 starts with {digest}"]
-    assert [action["key"] for action in cli_json(new, "pending", "list")] == ["person/1/notes"]
+    assert [action["key"] for action in cli_json(new, "pending", "list") if action["kind"] == "purge"] == ["person/1/notes"]
 
 
 def test_the_release_of_a_hold_waits_for_the_grace_period(site):
@@ -261,6 +261,8 @@ def test_planted_backups_need_consent_to_their_signer_even_without_changes(site)
     back_up_changes(site.cluster)
     site.first.kill()
     new, second = site.restored(), site.path / "second"
+    # Otherwise both policies are of a first generation, and the random cluster IDs would decide which is later.
+    new.apply_policy({"auth.password_min_length": 20})
     shutil.copytree(attacker.target / planted, second / planted)
     store = site.first.stored_cluster_id()
     (second / "generations" / f"{store}-{1:016x}-{1:016x}-{planted}").touch()

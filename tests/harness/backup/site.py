@@ -86,6 +86,6 @@ class Site(BackedUpCluster):
 
 @contextlib.contextmanager
 def unreachable(target):
-    hidden = target.rename(target.with_name("hidden"))
+    hidden = target.rename(target.with_name(f"{target.name}.hidden"))
     yield
     hidden.rename(target)
