@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "node/backup/attempt.h"
 #include "proto/command.h"
+#include "storage/state/backup/used_targets.h"
 
 #define PAUSE_MS 100
 
@@ -121,6 +122,7 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
     done.audit_until = attempt->info.audit.head.number;
     done.audit_expired = attempt->audit_expired;
     done.witnessed_index = attempt->is_witnessed ? done.index : 0;
+    done.target_id = sr_used_target_id(job->config);
     done.since_revision = attempt->info.header.since;
     memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
     done.keys = (ProtobufCBinaryData){sizeof(keys), keys};

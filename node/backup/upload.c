@@ -153,7 +153,7 @@ int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err)
 
 /* The check before the upload is not enough: a takeover may have announced itself and read the
  * target in between. And a takeover reads no incremental backup without its full one, which a
- * target lacks if it has been emptied, or if it is a mount point whose disk has gone. */
+ * target lacks if that has been deleted, or if the policy has moved the target. */
 void attempt_check_witnessed(struct attempt *attempt)
 {
     struct sr_backup_job *job = attempt->job;
@@ -162,9 +162,9 @@ void attempt_check_witnessed(struct attempt *attempt)
     bool needs_base = job->kind == SR_ARCHIVE_INCREMENTAL &&
                       sr_store_control_index(job->context->store) >
                           sr_backup_witnessed_index(catalog, job->config->name);
-    attempt->is_witnessed =
-        (!needs_base || job_check_base(job)) &&
-        sr_fence_check(job->context, job->target, &ignored, &(struct sr_err){0}) == SR_OK;
+    attempt->is_witnessed = (!needs_base || job_check_base(job)) &&
+                            sr_fence_check(job->context, job->config, job->target, &ignored,
+                                           &(struct sr_err){0}) == SR_OK;
 }
 
 void attempt_discard(const struct attempt *attempt)

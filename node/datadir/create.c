@@ -206,6 +206,7 @@ static int take_over(struct sr_create *create, struct sr_store *store, struct sr
      * later takeover could not distinguish this cluster's backups from forged ones. */
     SR_TRY(sr_backup_create_catalog(store, takeover->backup_secret, err));
     SR_TRY(sr_backup_inherit(store, inheritance.inherited, inheritance.has_missed_sources, err));
+    SR_TRY(sr_backup_inherit_targets(store, inheritance.backup, err));
     return sr_store_flush_offline(store, err);
 }
 

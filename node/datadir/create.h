@@ -42,7 +42,8 @@ struct sr_create_history {
 struct sr_create_inheritance {
     struct sr_bytes later_rows; /* that have arrived since the plan; a merged list */
     const struct sr_inherited *inherited;
-    bool has_missed_sources; /* as in the catalog */
+    bool has_missed_sources;               /* as in the catalog */
+    const struct sr_config_backup *backup; /* of the old cluster's last policy; NULL: unknown */
 };
 
 /* The takeover for which the directory is created (decision 0200). All is borrowed. */

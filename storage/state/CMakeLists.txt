@@ -1,7 +1,7 @@
 strongroom_library(sr_state
     SOURCES auth/access.c auth/access_check.c apply.c audit/audit_apply.c audit/audit_offline.c
         audit/audit_state.c audit/audit_sign.c backup/backup_command.c backup/catalog.c backup/remainder.c backup/successor.c
-        backup/backup_secret.c backup/catalog_query.c backup/backup_window.c backup/summary.c
+        backup/backup_secret.c backup/catalog_query.c backup/backup_window.c backup/summary.c backup/used_targets.c
         blob/blob_command.c blob/format.c blob/garbage.c blob/read.c blob/source.c
         cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c
         cluster/membership.c cluster/promotion.c kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c

@@ -153,7 +153,7 @@ void sr_target_set_guard(struct sr_target *target, struct sr_target_guard guard)
 static int run_guard(const struct sr_target *target, struct sr_err *err)
 {
     const struct sr_target_guard *guard = &target->guard;
-    return guard->check == NULL ? SR_OK : guard->check(guard->source, guard->arg, err);
+    return guard->check == NULL ? SR_OK : guard->check(guard, err);
 }
 
 /* The caller must not mistake the guard's status for one about its own object. */

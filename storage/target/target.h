@@ -137,9 +137,10 @@ void sr_target_cancel(struct sr_target *target);
 
 /* A condition for modifying a target. */
 struct sr_target_guard {
-    int (*check)(struct sr_target *source, const void *arg, struct sr_err *err);
+    int (*check)(const struct sr_target_guard *guard, struct sr_err *err);
     struct sr_target *source; /* borrowed; may be the guarded target */
     const void *arg;
+    const void *source_arg; /* what the check needs to know about the source */
 };
 /* From now on, each put, removal, and cleanup first runs the check, and fails with its error.
  * SR_EXISTS means that the writer is superseded, and becomes SR_REJECTED. */

@@ -129,6 +129,9 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
         }
         takeover->targets[at].is_in_policy |= is_of_cluster;
     }
+    if (is_of_cluster) {
+        takeover->backup = policy->backup;
+    }
 }
 
 void takeover_list_locations(const struct takeover *takeover, struct takeover_locations *ret)
@@ -228,8 +231,7 @@ static void list_target_losses(struct takeover *takeover, const struct takeover_
                    url,
                    target->is_readable ? "written"
                                        : "read: any later changes there are not included");
-    } else if (target->is_in_policy && !target->is_source && target->announced.count == 0 &&
-               target->newest_revision == 0) {
+    } else if (takeover_target_is_empty(target)) {
         takeover->has_missed_sources = true;
         losses_add(losses, "check its mount, or its endpoint",
                    "%s has nothing of this store, although the old cluster's policy names it", url);
@@ -475,6 +477,10 @@ static int announce(struct takeover *takeover, struct sr_err *err)
     }
     /* Without a key, the announcement would stop nothing. */
     for (size_t i = 0; i < count && takeover->key_count > 0; i++) {
+        /* In a mount point without its disk, it would make the new cluster use that directory. */
+        if (takeover_target_is_empty(usable[i])) {
+            continue;
+        }
         takeover_target_announce(usable[i], takeover->generation, takeover->keys[0]->signing_seed);
         SR_TRY(error_of(usable[i], err));
     }
@@ -491,7 +497,8 @@ static int announce_and_read(void *arg, const struct sr_create_history *history,
     takeover_list_inherited(takeover, history);
     *ret = (struct sr_create_inheritance){.later_rows = sr_buf_bytes(&takeover->later_rows),
                                           .inherited = &takeover->inherited,
-                                          .has_missed_sources = takeover->has_missed_sources};
+                                          .has_missed_sources = takeover->has_missed_sources,
+                                          .backup = takeover->backup};
     return SR_OK;
 }
 

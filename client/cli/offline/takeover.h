@@ -73,9 +73,10 @@ struct takeover {
     /* The rest is private. */
     uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX]; /* the clusters of --distrust */
     size_t distrusted_count;
-    struct takeover_read *reads;          /* a list, newest first */
-    struct sr_buf later_rows;             /* of step 7 */
-    struct sr_control_stamp policy_stamp; /* of the latest policy whose targets were read */
+    struct takeover_read *reads;           /* a list, newest first */
+    struct sr_buf later_rows;              /* of step 7 */
+    struct sr_control_stamp policy_stamp;  /* of the latest policy whose targets were read */
+    const struct sr_config_backup *backup; /* of that policy; NULL: it has none, or is unknown */
     bool has_missed_sources;
     struct takeover_target targets[TAKEOVER_TARGETS_MAX];
     size_t target_count;

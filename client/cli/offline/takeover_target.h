@@ -37,6 +37,13 @@ static inline bool takeover_target_is_usable(const struct takeover_target *targe
     return target->err.status == SR_OK;
 }
 
+/* Whether the survey has found nothing of this store at a target that the old cluster used. */
+static inline bool takeover_target_is_empty(const struct takeover_target *target)
+{
+    return target->is_in_policy && !target->is_source && target->announced.count == 0 &&
+           target->newest_revision == 0;
+}
+
 /* Opens @target, checks that it accepts writes, and reads what it has of the store of @parent.
  * Raises @number to the highest generation number there, and adds its clusters to @clusters. */
 void takeover_target_survey(struct takeover_target *target, const Strongroom__Generation *parent,

@@ -18,11 +18,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/erasure/subject_keys.h"
+#include "node/backup/takeover/empty_target.h"
 #include "node/backup/takeover/fence.h"
 #include "proto/command.h"
 #include "proto/message.h"
 #include "storage/backup/subject_keys.h"
-#include "storage/backup/takeover/announcement.h"
 
 #define MS_NS UINT64_C(1000000)
 /* Of surveys that only let backups expire. */
@@ -147,8 +147,7 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
             (void)add_cluster(survey, catalog->superseded[i]->cluster_id);
         }
     }
-    SR_TRY(sr_announcements_list(task->target, sr_backup_generation(task->context).store_id,
-                                 &announced, err));
+    SR_TRY(sr_backup_list_announced(task->context, task->config, task->target, &announced, err));
     for (size_t i = 0; i < announced.count; i++) {
         (void)add_cluster(survey, announced.list[i].cluster_id);
     }
@@ -334,13 +333,17 @@ static int report(struct survey *survey, struct sr_err *err)
 
 static int run_survey(struct survey *survey, struct sr_err *err)
 {
+    const struct sr_survey_task *task = survey->task;
+    struct sr_announced announced;
     SR_TRY(find_clusters(survey, err));
     for (size_t i = 0; i < survey->count; i++) {
-        SR_TRY(sr_superseded_list(survey->task, survey->catalog, &survey->clusters[i], err));
+        SR_TRY(sr_superseded_list(task, survey->catalog, &survey->clusters[i], err));
     }
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(review(survey, &survey->clusters[i], err));
     }
+    /* If the disk has gone meanwhile, the listings were empty, and would show no remainder. */
+    SR_TRY(sr_backup_list_announced(task->context, task->config, task->target, &announced, err));
     return report(survey, err);
 }
 

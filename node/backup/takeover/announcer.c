@@ -213,7 +213,7 @@ static int run_step(struct sr_announcer *announcer, struct sr_err *err)
     uint64_t began_ms = sr_clock_boot_ms();
     struct sr_heartbeats heartbeats;
     struct sr_fence_result fence;
-    SR_TRY(sr_fence_check(announcer->context, announcer->backups, &fence, err));
+    SR_TRY(sr_fence_check(announcer->context, announcer->config, announcer->backups, &fence, err));
     atomic_store(&announcer->checked_ms, began_ms);
     int status = read_heartbeats(announcer, &own, &heartbeats, err);
     if (!may_write(announcer)) {

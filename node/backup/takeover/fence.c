@@ -5,6 +5,7 @@
  */
 #include "node/backup/takeover/fence.h"
 
+#include "node/backup/takeover/empty_target.h"
 #include "proto/lineage.h"
 #include "storage/backup/takeover/announcement.h"
 #include "storage/state/backup/successor.h"
@@ -71,13 +72,13 @@ static int check_candidate(const struct sr_backup_context *context, struct sr_ta
     return SR_OK;
 }
 
-int sr_fence_check(const struct sr_backup_context *context, struct sr_target *target,
-                   struct sr_fence_result *ret, struct sr_err *err)
+int sr_fence_check(const struct sr_backup_context *context, const struct sr_config_target *config,
+                   struct sr_target *target, struct sr_fence_result *ret, struct sr_err *err)
 {
     Strongroom__Generation own = sr_backup_generation(context);
     struct sr_announced announced;
     *ret = (struct sr_fence_result){0};
-    SR_TRY(sr_announcements_list(target, own.store_id, &announced, err));
+    SR_TRY(sr_backup_list_announced(context, config, target, &announced, err));
     for (size_t i = announced.count; i-- > 0;) {
         const Strongroom__Generation *generation = &announced.list[i];
         ret->is_announced |= sr_generation_equals(generation, &own);
@@ -96,10 +97,10 @@ int sr_fence_check(const struct sr_backup_context *context, struct sr_target *ta
                : SR_OK;
 }
 
-static int guard_write(struct sr_target *source, const void *arg, struct sr_err *err)
+static int guard_write(const struct sr_target_guard *guard, struct sr_err *err)
 {
     struct sr_fence_result result;
-    return sr_fence_check(arg, source, &result, err);
+    return sr_fence_check(guard->arg, guard->source_arg, guard->source, &result, err);
 }
 
 int sr_backup_open_target(const struct sr_backup_context *context,
@@ -110,7 +111,8 @@ int sr_backup_open_target(const struct sr_backup_context *context,
     SR_TRY_PREFIX(sr_target_open(&target, ret, err), err, "backup target %s", config->name);
     SR_TRY_PREFIX(sr_config_open_subject_keys(context->config, config, ret_keys, err), err,
                   "backup target %s", config->name);
-    struct sr_target_guard guard = {.check = guard_write, .source = *ret, .arg = context};
+    struct sr_target_guard guard = {
+        .check = guard_write, .source = *ret, .arg = context, .source_arg = config};
     sr_target_set_guard(*ret, guard);
     if (*ret_keys != NULL) {
         sr_target_set_guard(*ret_keys, guard);

@@ -28,15 +28,16 @@ struct sr_fence_result {
         ignored; /* the highest, if that is higher than its own; otherwise zero */
 };
 
-/* Reads the announcements at @target.
+/* Reads the announcements at @target, whose settings are @config.
  * SR_EXISTS: a valid one is higher, and the node is stopping or will follow that cluster. Other
- * errors are the target's. */
-int sr_fence_check(const struct sr_backup_context *context, struct sr_target *target,
-                   struct sr_fence_result *ret, struct sr_err *err);
+ * errors are those of sr_backup_list_announced (empty_target.h). */
+int sr_fence_check(const struct sr_backup_context *context, const struct sr_config_target *config,
+                   struct sr_target *target, struct sr_fence_result *ret, struct sr_err *err);
 
 /* Opens the target @config without connecting to it. Each write there first runs sr_fence_check.
  * @ret_keys is its subject_keys_url, or NULL if it has none. That has the same check, which reads
- * from @ret, so one thread must use both. Close both in any case. Fails as sr_target_open. */
+ * from @ret, so one thread must use both. @config must outlive them. Close both in any case. Fails
+ * as sr_target_open. */
 int sr_backup_open_target(const struct sr_backup_context *context,
                           const struct sr_config_target *config, struct sr_target **ret,
                           struct sr_target **ret_keys, struct sr_err *err);

@@ -23,6 +23,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/used_targets.h"
 
 /* The next catalog. It points into the current one and the command, copies only what changes, and
  * lives until it is packed. Its lists are sorted by target, then by kind or sequence. */
@@ -32,6 +33,7 @@ struct catalog_builder {
     Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
     Strongroom__BackupEntry *entries[SR_BACKUP_ENTRIES_MAX];
     Strongroom__SupersededBackups *superseded[SR_SUPERSEDED_MAX];
+    struct sr_used_targets used;
     Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
     Strongroom__BackupChain chain;
     Strongroom__BackupEntry entry;
@@ -545,6 +547,19 @@ static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufC
     }
 }
 
+/* A target that has moved keeps its name and its chains. So a backup at a dropped address shows
+ * nothing about the witness of that name. */
+static void record_witness(struct catalog_builder *builder,
+                           const Strongroom__BackupComplete *completion)
+{
+    Strongroom__BackupChain *chain = &builder->chain;
+    if (completion->witnessed_index != 0 &&
+        sr_used_targets_record(&builder->catalog, &builder->used, chain->target, completion) &&
+        completion->witnessed_index > chain->witnessed_index) {
+        chain->witnessed_index = completion->witnessed_index;
+    }
+}
+
 static void advance_chain(struct catalog_builder *builder,
                           const Strongroom__BackupComplete *completion)
 {
@@ -557,9 +572,7 @@ static void advance_chain(struct catalog_builder *builder,
     chain->unlisted_revision = completion->unlisted_revision;
     chain->audit_until = completion->audit_until;
     chain->audit_expired = completion->audit_expired;
-    if (completion->witnessed_index > chain->witnessed_index) {
-        chain->witnessed_index = completion->witnessed_index;
-    }
+    record_witness(builder, completion);
     chain->finished_ms = completion->finished_ms;
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;

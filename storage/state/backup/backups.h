@@ -44,6 +44,17 @@ struct sr_inherited;
 int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
                       bool has_missed_sources, struct sr_err *err);
 
+/* For a store without threads that has a catalog: as sr_used_targets_inherit (used_targets.h).
+ * Fails only if the store fails. */
+struct sr_config_backup;
+int sr_backup_inherit_targets(struct sr_store *store, const struct sr_config_backup *backup,
+                              struct sr_err *err);
+/* Apply thread: records which targets the policy @to, of @version, drops or adds again. Likewise.
+ */
+struct sr_policy;
+int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from,
+                            const struct sr_policy *to, uint64_t version, struct sr_err *err);
+
 /* Apply thread: sr_backup_may_lack_holds (remainder.h) for the state and the policy of @store. */
 bool sr_apply_may_lack_holds(struct sr_store *store);
 

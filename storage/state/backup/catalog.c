@@ -17,6 +17,7 @@
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/successor.h"
+#include "storage/state/backup/used_targets.h"
 #include "storage/state/policy/policy_state.h"
 
 #define HASH_LABEL "strongroom archive secret"
@@ -228,6 +229,36 @@ int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
     /* Manifests carry the list. Without a new one, a restored cluster would have to merge or
      * discard the same remainder again. */
     sr_control_note_change(store);
+    return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
+}
+
+int sr_backup_inherit_targets(struct sr_store *store, const struct sr_config_backup *backup,
+                              struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    sr_check(store->system_records[SR_SYSTEM_CATALOG] != NULL);
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    sr_used_targets_inherit(before, backup, &packed);
+    return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
+}
+
+int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from,
+                            const struct sr_policy *to, uint64_t version, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    if (membership->rehearsal != NULL) { /* which makes no last backup, or any other */
+        return SR_OK;
+    }
+    struct sr_buf packed = {0};
+    struct sr_target_change change = {.from = from->backup,
+                                      .to = to->backup,
+                                      .version = version,
+                                      .index = store->apply.applied_index + 1};
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    sr_used_targets_follow(before, &change, &packed);
     return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
 }
 

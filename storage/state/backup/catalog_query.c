@@ -9,6 +9,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/used_targets.h"
 
 /* ---- Validation ---- */
 
@@ -82,7 +83,8 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
            catalog->wrapping_key_id.len == SR_KEY_ID_BYTES &&
            catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
            chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog) &&
-           catalog->n_superseded <= SR_SUPERSEDED_MAX && catalog->n_inherited <= SR_INHERITED_MAX;
+           catalog->n_superseded <= SR_SUPERSEDED_MAX && catalog->n_inherited <= SR_INHERITED_MAX &&
+           catalog->n_used <= SR_USED_TARGETS_MAX;
 }
 
 /* ---- Queries ---- */

@@ -171,6 +171,8 @@ static int replace_policy(struct step *step)
     sr_retention_follow(&step->holds.edit, &step->next, step->current, &step->policy,
                         step->change->compact_revision, step->command->wall_ms);
     step->is_changed = true;
+    SR_TRY(sr_backup_follow_policy(step->store, step->current, &step->policy, step->next.version,
+                                   step->err));
     return sr_policy_apply_effects(step->change, step->command, step->current, &step->policy,
                                    step->err);
 }

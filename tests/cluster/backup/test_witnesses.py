@@ -81,11 +81,11 @@ def test_a_discard_and_the_changes_of_indexes_wait_for_the_witnesses(site):
     assert len(cli_json(cluster, "pending", "list")) == 2
 
 
-def test_a_target_that_was_emptied_witnesses_only_with_a_new_full_backup(site):
+def test_a_target_without_its_full_backup_witnesses_only_with_a_new_one(site):
     site.run()
     run(site.cluster, "user add leaver --no-password", "user add stayer --no-password")
-    site.target.rename(site.path / "volume")
-    site.target.mkdir(exist_ok=True)
+    for manifest in site.target.glob("*/full/*.srm"):
+        manifest.unlink()
     site.cluster.change_access("user", "delete", "leaver")
     wait_witnessed(site.cluster)
     assert list(site.target.glob("*/full/*.srm"))

@@ -96,10 +96,11 @@ def test_an_erasure_waits_for_a_former_location(deployment, change):  # noqa: F8
     elif change == "replaced":
         old = old.rename(other)
         deployment.target.mkdir()
+        node.backup["targets"][0]["name"] = "replaced"
     else:
         node.backup["targets"][0]["url"] = f"file://{shutil.copytree(old, other)}"
     start_with_subjects(cluster)
-    if change == "removed":
+    if change != "copied to another URL":
         wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal")
     check_waits_for_a_wipe(cluster, node, "location", deployment.url)
     assert Investigator(deployment.key).read_target(old).decrypts(SUBJECT.encode())
@@ -115,8 +116,9 @@ def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  
     unmounted = deployment.target.rename(deployment.path / "unmounted")
     deployment.target.mkdir()
     cluster.start()
-    assert not erase(cluster, SUBJECT)["complete"]
-    assert node.stop() == 0
+    erase(cluster, SUBJECT, "--wait", "0")
+    wait_for(lambda: any("mount it" in holder.error for holder in status(node).holders), "the error of the target")
+    assert status(node).state.completed == 0 and node.stop() == 0
     shutil.rmtree(deployment.target)
     unmounted.rename(deployment.target)
     cluster.start()

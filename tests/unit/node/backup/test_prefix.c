@@ -239,6 +239,7 @@ static void test_a_deleted_backup_is_detected_and_replaced(void **state)
     struct world *world = backup_world();
     struct sr_backup_window window;
     (void)state;
+    world_announce(world);
     for (size_t k = 0; k < 2; k++) {
         struct objects objects = world_objects(world, kinds[k]);
         for (size_t i = 0; i < objects.count; i++) {

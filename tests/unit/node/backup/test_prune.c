@@ -195,6 +195,7 @@ static void test_an_archive_is_never_removed_before_its_manifest(void **state)
     char path[256];
     char away[256];
     (void)state;
+    world_announce(world);
     const Strongroom__BackupCatalog *record = world_record(world);
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 1, record->entry[0]->revision,
                    SR_OBJECT_MANIFEST, manifest);

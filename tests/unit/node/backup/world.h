@@ -12,7 +12,9 @@
 
 #include "node/backup/job.h"
 #include "proto/level.h"
+#include "proto/lineage.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/takeover/announcement.h"
 #include "tests/unit/clock.h"
 #include "tests/unit/environment.h"
 
@@ -236,6 +238,21 @@ static inline struct world *world_open(uint64_t every_ms)
         world_start(world, number);
     }
     return world;
+}
+
+/* Does what the announcer of a node would. Without that, a target that loses its full backups is
+ * empty, and gets no new ones. */
+static inline void world_announce(struct world *world)
+{
+    struct sr_err err = {0};
+    struct sr_target *target = NULL;
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
+    fixture_ok(sr_target_open(&(struct sr_target_config){.url = world->url}, &target, &err), &err);
+    fixture_ok(sr_announcement_write(target, sr_generation_first(FIXTURE_CLUSTER),
+                                     sr_lineage_with(NULL, NULL), secret->signing_seed, NULL, &err),
+               &err);
+    sr_target_close(target);
 }
 
 /* Returns the signing secret after @removals. The encryption secret is fixed in these tests, so

@@ -88,7 +88,8 @@ static bool is_stopped(struct world *world)
 {
     struct sr_fence_result result;
     ignored = 0;
-    int status = sr_fence_check(&world->members[0].context, target, &result, &failure);
+    int status =
+        sr_fence_check(&world->members[0].context, &world->target, target, &result, &failure);
     assert_true(status == SR_EXISTS ||
                 (status == SR_OK && ignored > 0 && result.ignored.number == number));
     return status == SR_EXISTS;
