@@ -15,7 +15,7 @@ strongroom_library(sr_backup_jobs
     SOURCES attempt.c audit_mover.c claim.c existence_check.c history_check.c job.c job_due.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
         erasure/page_cache.c erasure/connections.c erasure/subject_keys.c
-        remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
+        remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
         takeover/fence.c takeover/gate.c
     LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)
 # Restore tests.

@@ -18,7 +18,6 @@
 #include "node/backup/retention.h"
 #include "storage/backup/manifest.h"
 #include "storage/backup/subject_keys.h"
-#include "storage/encryption/signed.h"
 
 #define BATCH_MAX 256
 /* Later full backups are considered once earlier ones are deleted. */
@@ -42,7 +41,7 @@ void sr_superseded_close(struct sr_superseded *superseded)
 
 struct listing {
     struct sr_superseded *superseded;
-    struct sr_object_parts full, incremental; /* the manifests with the highest sequences */
+    struct sr_manifest_names *names;
 };
 
 static int add_to_listing(void *arg, const struct sr_target_object *object, struct sr_err *err)
@@ -58,9 +57,7 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     entry->newest_ms =
         object->modified_ms > entry->newest_ms ? object->modified_ms : entry->newest_ms;
     if (parts.type == SR_OBJECT_MANIFEST) {
-        struct sr_object_parts *newest =
-            parts.kind == SR_ARCHIVE_FULL ? &listing->full : &listing->incremental;
-        *newest = parts.sequence >= newest->sequence ? parts : *newest;
+        sr_manifest_names_add(listing->names, &parts);
         entry->revision = parts.revision > entry->revision ? parts.revision : entry->revision;
         return SR_OK;
     }
@@ -74,67 +71,14 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     return SR_OK;
 }
 
-/* Any writer of the target can store an object with the name of the newest manifest. If it copied
- * an inherited one there, the digest of the content would hide a remainder. If the survey failed on
- * such an object, nothing could unblock the erasures. So whatever is not the manifest of its name
- * gets the digest of that name. No takeover has inherited that, and a discard covers it. */
-static int read_digest(struct sr_target *target, const char *name, uint8_t ret[SR_SHA256_BYTES],
-                       struct sr_err *err)
-{
-    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
-    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
-    size_t size = 0;
-    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
-    if (status != SR_LIMIT) {
-        SR_TRY(status);
-        (void)sr_manifest_open((struct sr_bytes){data, size},
-                               &(struct sr_manifest_expect){.name = name}, &manifest,
-                               &(struct sr_err){0});
-    }
-    return sr_sha256(manifest != NULL ? (struct sr_bytes){data, size} : sr_bytes_of(name), ret,
-                     err);
-}
-
-/* A lifecycle rule may have moved an old manifest to cold storage, so none is read twice. */
-static int get_digest(const struct sr_survey_task *task, const Strongroom__SupersededBackups *known,
-                      const struct sr_object_parts *parts, uint8_t ret[SR_SHA256_BYTES],
-                      struct sr_err *err)
-{
-    for (size_t i = 0; known != NULL && i < known->n_newest; i++) {
-        if (known->newest[i]->kind == parts->kind &&
-            known->newest[i]->sequence == parts->sequence) {
-            memcpy(ret, known->newest[i]->sha256.data, SR_SHA256_BYTES);
-            return SR_OK;
-        }
-    }
-    char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
-                   SR_OBJECT_MANIFEST, name);
-    return read_digest(task->target, name, ret, err);
-}
-
-static int add_newest(const struct sr_survey_task *task, const Strongroom__SupersededBackups *known,
-                      const struct sr_object_parts *parts, struct sr_superseded *superseded,
-                      struct sr_err *err)
-{
-    size_t at = superseded->entry.n_newest;
-    SR_TRY(get_digest(task, known, parts, superseded->sha256[at], err));
-    Strongroom__ManifestDigest *digest = &superseded->digests[at];
-    strongroom__manifest_digest__init(digest);
-    digest->kind = parts->kind;
-    digest->sequence = parts->sequence;
-    digest->sha256 = (ProtobufCBinaryData){SR_SHA256_BYTES, superseded->sha256[at]};
-    superseded->newest[superseded->entry.n_newest++] = digest;
-    return SR_OK;
-}
-
 int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog,
                        struct sr_superseded *superseded, struct sr_err *err)
 {
     Strongroom__SupersededBackups *entry = &superseded->entry;
     const Strongroom__SupersededBackups *known =
         sr_backup_superseded(catalog, entry->target, entry->cluster_id);
-    struct listing listing = {.superseded = superseded};
+    SR_AUTO_PTR(sr_free) struct sr_manifest_names *names = sr_zalloc(sizeof(*names));
+    struct listing listing = {.superseded = superseded, .names = names};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", entry->cluster_id);
     sr_buf_clear(&superseded->full);
@@ -143,15 +87,7 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     /* The time stays after the last backup has expired, to show that there were some. */
     entry->newest_ms = known != NULL ? known->newest_ms : entry->newest_ms;
     SR_TRY(sr_target_list(task->target, prefix, add_to_listing, &listing, err));
-    if (listing.full.sequence != 0) {
-        SR_TRY(add_newest(task, known, &listing.full, superseded, err));
-    }
-    /* A takeover does not open the incremental backups that precede the last full one. */
-    if (listing.incremental.sequence != 0 &&
-        listing.incremental.revision >= listing.full.revision) {
-        SR_TRY(add_newest(task, known, &listing.incremental, superseded, err));
-    }
-    return SR_OK;
+    return sr_superseded_find_newest(task, catalog, names, superseded, err);
 }
 
 /* ---- Subject keys ---- */

@@ -5,6 +5,7 @@
  *
  *   survey.c    finds the clusters, decides whether a deletion is safe, and reports to the catalog
  *   objects.c   lists and deletes the objects of one cluster
+ *   newest.c    finds the manifests that stand for all of its backups
  *
  * It has a thread of its own, so that neither a backup nor a proposal without a quorum delays it.
  * All members do this independently, because each step can be repeated. Private to node/backup;
@@ -64,7 +65,7 @@ struct sr_superseded {
 void sr_superseded_init(struct sr_superseded *superseded, char *target, uint64_t cluster_id);
 void sr_superseded_close(struct sr_superseded *superseded);
 /* Lists the backups again, and gets the digests of the newest. Those that @catalog has are not
- * downloaded. */
+ * downloaded again, unless they were made for another target. */
 int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog,
                        struct sr_superseded *superseded, struct sr_err *err);
 /* For an inherited cluster: deletes all versions of its subject keys. */
@@ -74,5 +75,27 @@ int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluste
 int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err);
+
+/* ---- newest.c ---- */
+
+/* The most manifests of one kind that a survey reads for one cluster. */
+#define SR_SURVEY_MANIFESTS_MAX 1024
+
+/* The last manifests of each kind in a listing. Zero it first. */
+struct sr_manifest_names {
+    struct sr_manifest_ring {
+        struct sr_object_parts list[SR_SURVEY_MANIFESTS_MAX];
+        size_t count;             /* of all that were added */
+        int64_t omitted_revision; /* the highest of those that the ring has lost */
+    } full, incremental;
+};
+
+/* Adds a manifest. Call it in the order of the listing. */
+void sr_manifest_names_add(struct sr_manifest_names *names, const struct sr_object_parts *parts);
+/* Fills the empty list superseded->entry.newest. Fails with the target's error. */
+int sr_superseded_find_newest(const struct sr_survey_task *task,
+                              const Strongroom__BackupCatalog *catalog,
+                              const struct sr_manifest_names *names,
+                              struct sr_superseded *superseded, struct sr_err *err);
 
 #endif

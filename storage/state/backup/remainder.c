@@ -34,18 +34,26 @@ static Strongroom__InheritedBackup *find_digest(Strongroom__InheritedBackup *con
     return NULL;
 }
 
+enum sr_remainder sr_backup_remainder_of_digest(const Strongroom__BackupCatalog *catalog,
+                                                struct sr_bytes sha256)
+{
+    const Strongroom__InheritedBackup *inherited =
+        find_digest(catalog->inherited, catalog->n_inherited, sha256);
+    if (inherited == NULL) {
+        return SR_REMAINDER_UNREAD;
+    }
+    return inherited->has_records ? SR_REMAINDER_NONE : SR_REMAINDER_RECORDS;
+}
+
 /* Without any manifest, there is nothing to restore, and so nothing to lose. */
 enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
                                       const Strongroom__SupersededBackups *backups)
 {
     enum sr_remainder remainder = SR_REMAINDER_NONE;
     for (size_t i = 0; i < backups->n_newest; i++) {
-        const Strongroom__InheritedBackup *inherited = find_digest(
-            catalog->inherited, catalog->n_inherited, sr_bytes_from(backups->newest[i]->sha256));
-        if (inherited == NULL) {
-            return SR_REMAINDER_UNREAD;
-        }
-        remainder = inherited->has_records ? remainder : SR_REMAINDER_RECORDS;
+        enum sr_remainder own =
+            sr_backup_remainder_of_digest(catalog, sr_bytes_from(backups->newest[i]->sha256));
+        remainder = own > remainder ? own : remainder;
     }
     return remainder;
 }

@@ -39,6 +39,9 @@ enum sr_remainder {
 /* Returns the entry for the objects of @cluster_id at @target; NULL: there is none. */
 const Strongroom__SupersededBackups *sr_backup_superseded(const Strongroom__BackupCatalog *catalog,
                                                           const char *target, uint64_t cluster_id);
+/* For the one backup whose manifest has the digest @sha256. */
+enum sr_remainder sr_backup_remainder_of_digest(const Strongroom__BackupCatalog *catalog,
+                                                struct sr_bytes sha256);
 /* @backups need not be in @catalog. */
 enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
                                       const Strongroom__SupersededBackups *backups);

@@ -165,6 +165,20 @@ static void a_later_backup_is_a_remainder_again(void **state)
     expect(world, SR_REMAINDER_UNREAD, 2);
 }
 
+static void a_name_with_a_high_sequence_and_an_old_revision_hides_nothing(void **state)
+{
+    struct world *world = *state;
+    inherit(world, plant(world, SR_ARCHIVE_FULL, 1, 2, DAY));
+    plant(world, SR_ARCHIVE_INCREMENTAL, 1, 3, 0);
+    plant(world, SR_ARCHIVE_INCREMENTAL, 2, 1, 0);
+    expect(world, SR_REMAINDER_UNREAD, 3);
+    /* Nor do more of them than a survey considers. */
+    for (uint64_t i = 1; i < SR_SURVEY_MANIFESTS_MAX; i++) {
+        plant(world, SR_ARCHIVE_INCREMENTAL, 2 + i, 1, 0);
+    }
+    expect(world, SR_REMAINDER_UNREAD, 2 + SR_SURVEY_MANIFESTS_MAX);
+}
+
 static void nothing_is_deleted_without_a_tested_backup(void **state)
 {
     struct world *world = *state;
@@ -228,6 +242,7 @@ int main(void)
         TEST(inherited_backups_expire_and_the_newest_full_one_is_last),
         TEST(a_remainder_stays_until_its_records_are_inherited),
         TEST(a_later_backup_is_a_remainder_again),
+        TEST(a_name_with_a_high_sequence_and_an_old_revision_hides_nothing),
         TEST(nothing_is_deleted_without_a_tested_backup),
         TEST(nothing_is_deleted_while_another_cluster_stores_heartbeats),
         cmocka_unit_test(a_full_list_loses_its_oldest_digests),

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds the manifests that stand for all backups of a superseded cluster at one target.
+ *
+ * An inherited manifest stands for the earlier backups of its own chain only. Each target has its
+ * own chains with their own sequences, and any writer of this target can copy a manifest from
+ * another one. If the highest sequence alone counted, that copy would hide a remainder. But the
+ * signed manifest names the target that it was made for. So a walk goes through the manifests of
+ * one kind, from the highest sequence down:
+ *
+ *   not inherited                 it is a remainder; stop
+ *   native: made for this target  it stands for the rest; stop
+ *   made for another target       it stands for that target's chain, which is skipped; continue
+ *
+ * The result is the manifest of which this cluster lacks the most. Usually the first is native, so
+ * a survey reads one manifest of each kind, once. If the target has been renamed or copied, none is
+ * native, and each survey reads those of all full backups. If they are all of one chain, that name
+ * then counts as this target's for the incremental backups, of which there are too many to read.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "node/backup/remainder/survey.h"
+#include "proto/message.h"
+#include "storage/encryption/signed.h"
+
+/* The most chains of other targets that a walk skips. */
+#define CHAINS_MAX ((size_t)2 * SR_BACKUP_TARGETS_MAX)
+
+void sr_manifest_names_add(struct sr_manifest_names *names, const struct sr_object_parts *parts)
+{
+    struct sr_manifest_ring *ring =
+        parts->kind == SR_ARCHIVE_FULL ? &names->full : &names->incremental;
+    struct sr_object_parts *slot = &ring->list[ring->count++ % SR_SURVEY_MANIFESTS_MAX];
+    if (slot->revision > ring->omitted_revision) {
+        ring->omitted_revision = slot->revision;
+    }
+    *slot = *parts;
+}
+
+/* ---- One manifest ---- */
+
+struct found {
+    struct sr_object_parts parts;
+    uint8_t sha256[SR_SHA256_BYTES];
+    char chain[SR_BACKUP_NAME_BYTES_MAX + 1]; /* the target that it names; empty: it is invalid */
+};
+
+static void name_of(const struct sr_object_parts *parts, char ret[SR_OBJECT_NAME_BYTES_MAX])
+{
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, ret);
+}
+
+/* No takeover has inherited this digest, and a discard covers it. */
+static int use_digest_of_name(struct found *found, struct sr_err *err)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    name_of(&found->parts, name);
+    found->chain[0] = 0;
+    return sr_sha256(sr_bytes_of(name), found->sha256, err);
+}
+
+/* Any writer of the target can store an object with the name of the newest manifest. If it copied
+ * an inherited one there, the digest of the content would hide a remainder. If the survey failed on
+ * such an object, nothing could unblock the erasures. So whatever is not the manifest of its name
+ * gets the digest of that name. */
+static int read_manifest(struct sr_target *target, struct found *found, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    size_t size = 0;
+    name_of(&found->parts, name);
+    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
+    if (status != SR_LIMIT) {
+        SR_TRY(status);
+        (void)sr_manifest_open((struct sr_bytes){data, size},
+                               &(struct sr_manifest_expect){.name = name}, &manifest,
+                               &(struct sr_err){0});
+    }
+    if (manifest == NULL) {
+        return use_digest_of_name(found, err);
+    }
+    (void)snprintf(found->chain, sizeof(found->chain), "%s", manifest->body->target);
+    return sr_sha256((struct sr_bytes){data, size}, found->sha256, err);
+}
+
+/* ---- The walk ---- */
+
+struct walk {
+    const struct sr_survey_task *task;
+    const Strongroom__BackupCatalog *catalog;
+    const Strongroom__SupersededBackups *known; /* from the last survey; NULL: there is none */
+    const char *last_chain;                     /* the walk stops at a manifest of this one */
+    int64_t min_revision;                       /* manifests of lower revisions are ignored */
+
+    struct found heads[CHAINS_MAX]; /* the newest manifest of each chain so far */
+    size_t head_count;
+    bool is_stopped;
+    struct found result; /* sequence 0: there is none */
+    enum sr_remainder remainder;
+};
+
+/* A lifecycle rule may have moved an old manifest to cold storage, so a native one is read once. */
+static int get_manifest(const struct walk *walk, struct found *found, struct sr_err *err)
+{
+    for (size_t i = 0; walk->known != NULL && i < walk->known->n_newest; i++) {
+        const Strongroom__ManifestDigest *known = walk->known->newest[i];
+        if (known->is_native && known->kind == found->parts.kind &&
+            known->sequence == found->parts.sequence && known->revision == found->parts.revision) {
+            memcpy(found->sha256, known->sha256.data, SR_SHA256_BYTES);
+            (void)snprintf(found->chain, sizeof(found->chain), "%s", walk->known->target);
+            return SR_OK;
+        }
+    }
+    return read_manifest(walk->task->target, found, err);
+}
+
+/* Of equal ones, the later is the result, because that is the target's own. */
+static void consider(struct walk *walk, const struct found *found)
+{
+    enum sr_remainder remainder = sr_backup_remainder_of_digest(
+        walk->catalog, (struct sr_bytes){found->sha256, SR_SHA256_BYTES});
+    if (remainder >= walk->remainder) {
+        walk->result = *found;
+        walk->remainder = remainder;
+    }
+}
+
+/* An invalid manifest is inherited only after a discard, which has covered all that was there. */
+static int visit(struct walk *walk, const struct sr_object_parts *parts, struct sr_err *err)
+{
+    struct found found = {.parts = *parts};
+    SR_TRY(get_manifest(walk, &found, err));
+    for (size_t i = 0; i < walk->head_count; i++) {
+        if (strcmp(walk->heads[i].chain, found.chain) == 0) {
+            return SR_OK;
+        }
+    }
+    walk->heads[walk->head_count++] = found;
+    consider(walk, &found);
+    walk->is_stopped = walk->remainder == SR_REMAINDER_UNREAD || found.chain[0] == 0 ||
+                       strcmp(found.chain, walk->last_chain) == 0;
+    return SR_OK;
+}
+
+static int run_walk(struct walk *walk, const struct sr_manifest_ring *ring, struct sr_err *err)
+{
+    size_t omitted =
+        ring->count > SR_SURVEY_MANIFESTS_MAX ? ring->count - SR_SURVEY_MANIFESTS_MAX : 0;
+    size_t left = ring->count;
+    while (left > omitted && !walk->is_stopped && walk->head_count < CHAINS_MAX) {
+        const struct sr_object_parts *parts = &ring->list[--left % SR_SURVEY_MANIFESTS_MAX];
+        if (parts->revision >= walk->min_revision) {
+            SR_TRY(visit(walk, parts, err));
+        }
+    }
+    bool has_more = left > omitted || (omitted > 0 && ring->omitted_revision >= walk->min_revision);
+    if (!walk->is_stopped && has_more) { /* nothing shows that the others are inherited */
+        struct found last = {.parts = ring->list[(ring->count - 1) % SR_SURVEY_MANIFESTS_MAX]};
+        SR_TRY(use_digest_of_name(&last, err));
+        consider(walk, &last);
+    }
+    return SR_OK;
+}
+
+/* ---- Both kinds ---- */
+
+static void add_result(struct sr_superseded *superseded, const struct found *found)
+{
+    if (found->parts.sequence == 0) {
+        return;
+    }
+    size_t at = superseded->entry.n_newest++;
+    Strongroom__ManifestDigest *digest = &superseded->digests[at];
+    memcpy(superseded->sha256[at], found->sha256, SR_SHA256_BYTES);
+    strongroom__manifest_digest__init(digest);
+    digest->kind = found->parts.kind;
+    digest->sequence = found->parts.sequence;
+    digest->revision = found->parts.revision;
+    digest->sha256 = (ProtobufCBinaryData){SR_SHA256_BYTES, superseded->sha256[at]};
+    digest->is_native = strcmp(found->chain, superseded->entry.target) == 0;
+    superseded->newest[at] = digest;
+}
+
+int sr_superseded_find_newest(const struct sr_survey_task *task,
+                              const Strongroom__BackupCatalog *catalog,
+                              const struct sr_manifest_names *names,
+                              struct sr_superseded *superseded, struct sr_err *err)
+{
+    const Strongroom__SupersededBackups *entry = &superseded->entry;
+    struct walk full = {.task = task,
+                        .catalog = catalog,
+                        .known = sr_backup_superseded(catalog, entry->target, entry->cluster_id),
+                        .last_chain = entry->target};
+    struct walk incremental = full;
+    SR_TRY(run_walk(&full, &names->full, err));
+    /* A takeover does not open the incremental backups that precede the last full one. */
+    for (size_t i = 0; i < full.head_count; i++) {
+        if (i == 0 || full.heads[i].parts.revision < incremental.min_revision) {
+            incremental.min_revision = full.heads[i].parts.revision;
+        }
+    }
+    if (full.head_count == 1) {
+        incremental.last_chain = full.heads[0].chain;
+    }
+    SR_TRY(run_walk(&incremental, &names->incremental, err));
+    add_result(superseded, &full.result);
+    add_result(superseded, &incremental.result);
+    return SR_OK;
+}
