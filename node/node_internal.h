@@ -12,6 +12,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
+#include "node/backup/last_backup.h"
 #include "node/backup/manager.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/defragment_queue.h"
@@ -47,7 +48,8 @@ struct sr_node {
     struct sr_backup_manager *backups;
     atomic_bool are_backups_started; /* before that, the manager knows of no targets */
     bool are_backups_rejected;       /* the policy's targets could not be opened; under the mutex */
-    uint64_t revocations_epoch;      /* of the policy state whose revocations the ports have */
+    struct sr_last_backup_wait last_backup_wait; /* likewise under the mutex */
+    uint64_t revocations_epoch; /* of the policy state whose revocations the ports have */
     struct sr_clock_guard *clock_guard;
     struct sr_scrubber *scrubber;
     struct sr_restart_check *restart_check;

@@ -301,6 +301,14 @@ void sr_node_start_backups(struct sr_node *node)
     }
 }
 
+/* Whether the state has a later policy, and no target that it drops still needs the present one. */
+static bool is_policy_due(struct sr_node *node)
+{
+    return !node->stopping &&
+           sr_store_policy_version(node->store) != node->config->policy_version &&
+           !sr_last_backup_is_awaited(&node->last_backup_wait, node->store, node->config->backup);
+}
+
 void sr_node_follow_policy(void *arg)
 {
     struct sr_node *node = arg;
@@ -308,7 +316,7 @@ void sr_node_follow_policy(void *arg)
     if (pthread_mutex_trylock(&node->reload_mutex) != 0) {
         return; /* a reload may wait for a key service */
     }
-    struct generation *generation = node->stopping ? NULL : with_policy(node);
+    struct generation *generation = is_policy_due(node) ? with_policy(node) : NULL;
     if (generation != NULL) {
         bool changes_backup = false;
         (void)sr_policy_compare(&node->config->policy, &generation->policy.policy, note_backup,

@@ -309,6 +309,9 @@
 /* Entries of BackupCatalog.inherited. Beyond it, the oldest are forgotten, and their backups become
  * remainders again. */
 #define SR_INHERITED_MAX 256
+/* A node keeps its previous policy for at most this long, so that a target that the new one drops
+ * gets a last backup. */
+#define SR_LAST_BACKUP_TIMEOUT_MS 10000
 /* Subject IDs in one ResolveRequest. */
 #define SR_RESOLVE_IDS_MAX 4096
 /* Client URLs of one member. */

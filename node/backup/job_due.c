@@ -10,6 +10,7 @@
 #include "node/backup/job_internal.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/backup/used_targets.h"
 
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since)
@@ -133,8 +134,10 @@ static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__Back
 
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
+    const Strongroom__UsedTarget *used = sr_used_target(catalog, job->config);
+    bool is_finished = used != NULL && used->has_last_backup;
     /* The rotation follows within seconds, and would make another full backup due. */
-    bool due = !catalog->awaits_rotation &&
+    bool due = !is_finished && !catalog->awaits_rotation &&
                (job->kind == SR_ARCHIVE_FULL ? is_full_due(job, catalog)
                                              : is_incremental_due(job, catalog));
     if (!due) {

@@ -21,7 +21,7 @@ static struct sr_witness *add_witness(struct sr_witnesses *witnesses, const char
 /* ---- Targets ---- */
 
 /* Changes reach a target in incremental backups, except before its first full one. */
-static bool is_target_failing(const Strongroom__BackupCatalog *catalog, const char *name)
+bool sr_witness_target_is_failing(const Strongroom__BackupCatalog *catalog, const char *name)
 {
     bool has_full = sr_backup_newest(catalog, name, false) != NULL;
     const Strongroom__BackupChain *chain =
@@ -36,7 +36,7 @@ static void add_targets(struct sr_store *store, const struct sr_config_backup *b
     for (unsigned i = 0; i < backup->targets_count; i++) {
         struct sr_witness *witness = add_witness(witnesses, backup->targets[i].name);
         witness->index = sr_backup_witnessed_index(catalog, backup->targets[i].name);
-        witness->is_failing = is_target_failing(catalog, backup->targets[i].name);
+        witness->is_failing = sr_witness_target_is_failing(catalog, backup->targets[i].name);
     }
 }
 

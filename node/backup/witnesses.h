@@ -44,6 +44,8 @@ struct sr_witnesses {
 void sr_witnesses_collect(struct sr_store *store, const struct sr_config_backup *backup,
                           const struct sr_member_progress *progress, size_t progress_count,
                           struct sr_witnesses *ret);
+/* Whether the last attempt to store changes at the target @name has failed. */
+bool sr_witness_target_is_failing(const Strongroom__BackupCatalog *catalog, const char *name);
 /* Returns the first witness that lacks the log @index, or NULL if that is witnessed. */
 const struct sr_witness *sr_witnesses_lacking(const struct sr_witnesses *witnesses, uint64_t index);
 

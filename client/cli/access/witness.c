@@ -45,16 +45,23 @@ find_lacking(const struct wait *wait, const Strongroom__V1__BackupWitnessesRespo
     return lacking;
 }
 
+static const Strongroom__V1__BackupWitnessesResponse *
+fetch_witnesses(struct sr_remote *remote, enum sr_grpc_code *ret_code, struct sr_err *err)
+{
+    Strongroom__V1__BackupWitnessesRequest request = STRONGROOM__V1__BACKUP_WITNESSES_REQUEST__INIT;
+    sr_arena_reset(&remote->arena);
+    return (const void *)sr_remote_call(
+        remote, "/strongroom.v1.Backup/Witnesses", REMOTE_READ, &request.base,
+        &strongroom__v1__backup_witnesses_response__descriptor, ret_code, err);
+}
+
 /* SR_AGAIN: poll again. Any other error is final. */
 static int poll_once(struct wait *wait, struct sr_err *err)
 {
-    Strongroom__V1__BackupWitnessesRequest request = STRONGROOM__V1__BACKUP_WITNESSES_REQUEST__INIT;
     const char *done = wait->done != NULL ? wait->done : "this is in effect";
     enum sr_grpc_code code = SR_GRPC_OK;
-    sr_arena_reset(&wait->remote->arena);
-    const Strongroom__V1__BackupWitnessesResponse *response = (const void *)sr_remote_call(
-        wait->remote, "/strongroom.v1.Backup/Witnesses", REMOTE_READ, &request.base,
-        &strongroom__v1__backup_witnesses_response__descriptor, &code, err);
+    const Strongroom__V1__BackupWitnessesResponse *response =
+        fetch_witnesses(wait->remote, &code, err);
     if (code == SR_GRPC_UNIMPLEMENTED) {
         return SR_OK; /* etcd */
     }
@@ -136,6 +143,19 @@ int witness_await_target(struct sr_remote *remote, const char *name)
 int witness_await(struct sr_remote *remote)
 {
     return witness_await_target(remote, NULL);
+}
+
+/* The wait for the witnesses, which follows, reports a failure of the call. */
+void witness_warn_of_dropped_targets(struct sr_remote *remote)
+{
+    const Strongroom__V1__BackupWitnessesResponse *response =
+        fetch_witnesses(remote, NULL, &(struct sr_err){0});
+    for (size_t i = 0; response != NULL && i < response->n_without_last_backup; i++) {
+        output_warning("the former location of the target %s has not received this policy. A "
+                       "takeover that reads only that location can lack later changes of access: "
+                       "restore from a current target instead, or delete the backups there",
+                       response->without_last_backup[i]);
+    }
 }
 
 /* ---- access wait ---- */

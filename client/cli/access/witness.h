@@ -28,5 +28,8 @@ uint64_t witness_timeout_ms(const struct sr_remote *remote);
 int witness_await(struct sr_remote *remote);
 /* The same for only the target @name. */
 int witness_await_target(struct sr_remote *remote, const char *name);
+/* After a change of the policy that the node follows: warns of each target that it has dropped, and
+ * that has not received it. */
+void witness_warn_of_dropped_targets(struct sr_remote *remote);
 
 #endif

@@ -182,6 +182,9 @@ static int decide(struct command_context *ctx, bool confirms)
     output_result(json_pack("{ss sI sI}", "done", done, "id", (json_int_t)request.id, "version",
                             (json_int_t)version),
                   "%s: %s\n", id, done);
+    if (confirms) {
+        witness_warn_of_dropped_targets(&ctx->remote);
+    }
     return witness_await(&ctx->remote);
 }
 

@@ -13,7 +13,7 @@
 #include "storage/policy/diff.h"
 
 #define POLL_MS  100
-#define AWAIT_MS 5000
+#define AWAIT_MS (SR_LAST_BACKUP_TIMEOUT_MS + 5000)
 
 const Strongroom__V1__PolicyGetResponse *policy_fetch(struct sr_remote *remote, bool is_local,
                                                       struct sr_err *err)
@@ -201,6 +201,7 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     policy_await_version(&ctx->remote, response->version);
     output_result(result, "%s: version %" PRIu64 "\n", response->changed ? "applied" : "no changes",
                   response->version);
+    witness_warn_of_dropped_targets(&ctx->remote);
     return witness_await(&ctx->remote);
 }
 

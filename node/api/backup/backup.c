@@ -18,6 +18,7 @@
 #include "proto/generation.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/backup/used_targets.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/merge_action.h"
 
@@ -168,6 +169,15 @@ static void handle_witnesses(struct sr_api *api, struct sr_call *call, ProtobufC
     response.index = sr_store_control_index(api->env->store);
     response.witnesses = list;
     response.n_witnesses = witnesses.count;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(api->env->store);
+    char *dropped[SR_USED_TARGETS_MAX];
+    response.without_last_backup = dropped;
+    for (size_t i = 0; i < catalog->n_used; i++) {
+        if (catalog->used[i]->dropped_version == sr_store_policy_version(api->env->store) &&
+            sr_used_target_lacks_last_backup(catalog->used[i])) {
+            dropped[response.n_without_last_backup++] = catalog->used[i]->name;
+        }
+    }
     api_reply(api, call, 0, &response.base);
 }
 

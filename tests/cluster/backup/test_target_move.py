@@ -29,8 +29,6 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
     with closing(deployment.cluster) as cluster:
         cluster.start()
         deployment.wait_backed_up()
-        # A restore from the old target learns of the new one only from the policy in its newest backup.
-        use_targets(far=old, new=new)
         put(node, b"person/1/notes", b"before")
         before = deployment.wait_backed_up()
         use_targets(new=new)
