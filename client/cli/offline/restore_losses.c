@@ -46,6 +46,17 @@ void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *p
     }
 }
 
+void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *plan, const char *url)
+{
+    if (plan->skipped_successor[0] != '\0' &&
+        restore_ends_early(plan, restore_last_listed_revision(plan))) {
+        losses_add(losses, NULL,
+                   "%s has backups by a later signer, which are skipped: the writes after "
+                   "revision %" PRId64 " are lost",
+                   url, plan->revision);
+    }
+}
+
 /* A restore repeats the erasures that are later than its keys. It cannot repeat an earlier one that
  * a lost page has shown, because the person may have returned since. */
 static bool list_corruption(struct losses *losses, const struct sr_stage_result *result)

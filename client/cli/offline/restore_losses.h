@@ -15,6 +15,9 @@ int64_t restore_last_listed_revision(const struct sr_plan *plan);
 /* Adds the loss of a @plan that skips backups at @url. @cause is the first error that they gave. */
 void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *plan,
                                   const char *url, const char *cause);
+/* Adds a loss if @plan lacks writes at @url because it skips a successor of its signer. */
+void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *plan,
+                                 const char *url);
 /* Adds the losses of the subject keys with which @result was built. Returns whether it has any. */
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result);
 

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/backup/restore/plan_internal.h"
+#include "storage/backup/signers.h"
 
 uint64_t sr_plan_time(const struct sr_manifest *manifest)
 {
@@ -284,6 +285,19 @@ bool sr_plan_stops_within(const struct sr_plan *plan)
     uint64_t last_ms = adds_no_revision ? last->body->started_ms : last->body->newest_change_ms;
     return (plan->until_revision != 0 && last->body->until_revision > plan->until_revision) ||
            (plan->until_ms != 0 && last_ms > plan->until_ms);
+}
+
+/* Only a full backup counts. A plan trusts all of its signer's own manifests, and that of the
+ * newest full backup could be a retired key that a removed member still has. */
+bool sr_plan_descends_from(const struct sr_plan *plan, const uint8_t key[SR_SIGNING_BYTES])
+{
+    for (size_t i = 0; i < plan->full_count; i++) {
+        if (memcmp(plan->full[i]->public_key, key, SR_SIGNING_BYTES) == 0 ||
+            sr_signers_include(plan->full[i], key)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key)

@@ -79,7 +79,13 @@ struct sr_plan {
     /* The cluster that was chosen. */
     uint64_t cluster_id;
     char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* of the signer */
-    struct sr_manifest **full;                  /* full backups, by revision */
+    /* Of a signer whose manifests were skipped, although it succeeds that one, or may do so. They
+     * can have later writes and changes of access. Empty: there is none. */
+    char skipped_successor[SR_FINGERPRINT_CHARS + 1];
+    /* It was chosen as the current one, and another has full backups whose signers share no key
+     * rotation chain with its own. So only its announcement says that it has replaced that one. */
+    bool has_unrelated_cluster;
+    struct sr_manifest **full; /* full backups, by revision */
     size_t full_count;
     struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
     size_t incremental_count;
@@ -130,6 +136,8 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
 /* Whether the plan stops inside its last archive. Then the state hash in that manifest is not
  * reached. */
 bool sr_plan_stops_within(const struct sr_plan *plan);
+/* Whether the signer of one of its full backups is @key, or succeeds it. */
+bool sr_plan_descends_from(const struct sr_plan *plan, const uint8_t key[SR_SIGNING_BYTES]);
 
 /* The commit time of the last revision of an archive, or else when the archive was made. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest);

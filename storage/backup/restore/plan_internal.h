@@ -40,6 +40,7 @@ struct sr_planner {
     struct sr_buf keys;           /* plan_signer.c: the signer, and the keys before and after it */
     uint8_t last_key[SR_SIGNING_BYTES]; /* the newest of these keys */
     bool has_retired;                   /* there was a key before it */
+    bool has_unlisted_keys;             /* there may be more of those than its manifest lists */
     bool has_successor;                 /* the pinned signer has a successor */
     struct sr_buf referenced; /* SHA-256 that trusted manifests link to, still to be read */
     struct sr_buf links;      /* later manifests, read only for their links */

@@ -216,6 +216,47 @@ static void note_predecessors(const struct sr_planner *planner, const struct sr_
     }
 }
 
+/* Whether the signer of @own is, or succeeds, the signer of @other or one of its predecessors. The
+ * latter holds if both clusters have rotated the key since a promotion. */
+static bool shares_key_chain(const struct sr_manifest *own, const struct sr_manifest *other)
+{
+    const Strongroom__Manifest *body = other->body;
+    for (size_t i = body->n_retired_keys + 1; i-- > 0;) {
+        const uint8_t *key =
+            i == body->n_retired_keys ? other->public_key : body->retired_keys[i]->public_key.data;
+        if (memcmp(own->public_key, key, SR_SIGNING_BYTES) == 0) {
+            return true;
+        }
+        for (size_t k = 0; k < own->body->n_retired_keys; k++) {
+            if (memcmp(own->body->retired_keys[k]->public_key.data, key, SR_SIGNING_BYTES) == 0) {
+                return sr_signers_include(own, key); /* anyone can list a key */
+            }
+        }
+    }
+    return false;
+}
+
+/* A writer of the target can add manifests and clusters, so all of them must be related to @last,
+ * which has a full backup. */
+static bool has_unrelated_cluster(const struct sr_planner *planner,
+                                  const struct sr_plan_cluster *last)
+{
+    const struct sr_plan *plan = planner->plan;
+    SR_AUTO_PTR(sr_manifest_free)
+    struct sr_manifest *own = read_manifest(planner, end_of(planner, last) - 1);
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        const struct sr_plan_cluster *cluster = &plan->clusters[i];
+        for (size_t k = 1; cluster != last && k <= cluster->full_backups; k++) {
+            SR_AUTO_PTR(sr_manifest_free)
+            struct sr_manifest *other = read_manifest(planner, end_of(planner, cluster) - k);
+            if (own == NULL || other == NULL || !shares_key_chain(own, other)) {
+                return true;
+            }
+        }
+    }
+    return plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
+}
+
 /* Returns the cluster of the current generation, if it has a full backup at the target. */
 static const struct sr_plan_cluster *find_current(const struct sr_planner *planner)
 {
@@ -273,6 +314,7 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     plan->cluster_id = (*ret)->id;
     if (plan->cluster_count > 1) {
         note_predecessors(planner, *ret);
+        plan->has_unrelated_cluster = has_unrelated_cluster(planner, *ret);
     }
     note_current(planner);
     return SR_OK;

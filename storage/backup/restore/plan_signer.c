@@ -11,6 +11,10 @@
  * The signer is the key that the caller pinned. Otherwise it is the last key of the rotation chain,
  * in which each key has signed the next. If some key is outside that chain, the operator must
  * choose.
+ *
+ * A manifest lists only the latest retired keys, and one administrator can cause any number of
+ * rotations. So if that list is full, any other key counts as retired too: the digests decide
+ * (decision 0214).
  */
 #include <string.h>
 
@@ -48,6 +52,14 @@ static bool matches_pin(const struct sr_restore_options *options,
 {
     return (options->public_key == NULL || is_same(options->public_key, key)) &&
            (options->signed_by == NULL || sr_fingerprint_matches(options->signed_by, key));
+}
+
+/* Whether the signer of @manifest may have more predecessors than it lists. */
+static bool is_key_list_full(const struct sr_manifest *manifest)
+{
+    return manifest->body->n_retired_keys >= (manifest->body->kind == SR_ARCHIVE_FULL
+                                                  ? SR_BACKUP_RETIRED_KEYS_MAX
+                                                  : SR_INCREMENTAL_RETIRED_KEYS_MAX);
 }
 
 static const struct known_key *find_key(const struct sr_planner *planner,
@@ -152,6 +164,7 @@ int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const 
         return SR_OK; /* all signers are unknown */
     }
     add_key_chain(planner, signer, SR_PLAN_SIGNER_RETIRED);
+    planner->has_unlisted_keys = is_key_list_full(signer);
     sr_fingerprint(signer->public_key, planner->plan->fingerprint);
     return is_signer_pinned(options) ? SR_OK : check_key_chain(planner, signer, list, count, err);
 }
@@ -179,6 +192,7 @@ enum sr_plan_signer sr_plan_signer(struct sr_planner *planner, const struct sr_m
     const struct known_key *known = find_key(planner, manifest->public_key);
     return known != NULL                         ? known->by
            : accept_successor(planner, manifest) ? SR_PLAN_SIGNER_TRUSTED
+           : planner->has_unlisted_keys          ? SR_PLAN_SIGNER_RETIRED
                                                  : SR_PLAN_SIGNER_UNKNOWN;
 }
 
@@ -207,6 +221,8 @@ static int explain_skip(const struct sr_planner *planner, const struct sr_manife
     }
     if (options->public_key != NULL) {
         sr_fingerprint(options->public_key, expected);
+    } else {
+        memcpy(expected, planner->plan->fingerprint, sizeof(expected));
     }
     return sr_err_set(err, SR_REJECTED, "%s: foreign: it is signed by %s, not by %.80s", object, by,
                       options->signed_by != NULL ? options->signed_by : expected);
@@ -229,6 +245,17 @@ static void warn_of_successor(struct sr_planner *planner, const struct sr_manife
                  by);
 }
 
+/* A signer whose list of keys is full may succeed the plan's without showing it. Otherwise enough
+ * rotations would hide the later changes of access. */
+static void note_skipped_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    if (planner->plan->skipped_successor[0] == '\0' &&
+        find_key(planner, manifest->public_key) == NULL &&
+        (planner->has_successor || is_key_list_full(manifest))) {
+        sr_fingerprint(manifest->public_key, planner->plan->skipped_successor);
+    }
+}
+
 void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     struct sr_err cause = {0};
@@ -238,6 +265,7 @@ void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
         sr_plan_warn(planner->plan, "skipped, with all others like it: %s", cause.text);
     }
     warn_of_successor(planner, manifest);
+    note_skipped_successor(planner, manifest);
     planner->plan->foreign++;
     sr_manifest_free(manifest);
 }

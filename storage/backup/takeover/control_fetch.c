@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "storage/backup/restore/archive_start.h"
-#include "storage/backup/signers.h"
 
 #define ATTEMPTS_MAX       2
 #define CONNECT_TIMEOUT_MS 3000
@@ -26,23 +25,14 @@ int sr_takeover_open_target(struct sr_target_config settings, struct sr_target *
     return sr_target_open(&settings, ret, err);
 }
 
-/* Only a full backup counts. A plan trusts all of its signer's own manifests, and that of the
- * newest full backup could be a retired key that a removed member still has. */
 static bool is_trusted(const struct sr_control_source *source, const struct sr_plan *plan)
 {
-    if (source->trusts_any_signer) {
-        return true;
-    }
-    for (size_t i = 0; i < plan->full_count; i++) {
-        for (size_t k = 0; k < 2; k++) {
-            const uint8_t *key = source->signers[k];
-            if (key != NULL && (memcmp(plan->full[i]->public_key, key, SR_SIGNING_BYTES) == 0 ||
-                                sr_signers_include(plan->full[i], key))) {
-                return true;
-            }
+    for (size_t i = 0; i < 2; i++) {
+        if (source->signers[i] != NULL && sr_plan_descends_from(plan, source->signers[i])) {
+            return true;
         }
     }
-    return false;
+    return source->trusts_any_signer;
 }
 
 /* Returns whether the caller now has the rows of the archive. Keeps the first failure that matters
@@ -209,6 +199,13 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
         (void)sr_err_set(&failure, SR_REJECTED,
                          "nothing shows that their signer %s belongs to this store",
                          plan->fingerprint);
+    }
+    /* Those backups were not read, so their index is unknown. */
+    if (status == SR_OK && plan->skipped_successor[0] != '\0') {
+        return sr_err_set(err, SR_REJECTED,
+                          "their signer %s may succeed the one that is used: if it is the "
+                          "cluster's, restore with it as --signed-by, or without that option",
+                          plan->skipped_successor);
     }
     bool is_later = status != SR_OK || plan->rejected + plan->unreadable > 0 ||
                     source->reached_index == 0 || plan->newest->body->index > source->reached_index;

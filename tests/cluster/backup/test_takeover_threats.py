@@ -10,6 +10,7 @@ offline witness   test_witnesses.py::test_a_command_names_the_target_that_lacks_
 locked bucket     tests/backup/test_subject_keys.py::test_locked_backups_stay_and_the_key_goes
                   test_restore_losses.py::test_stale_keys_do_not_revive_an_erased_subject
 administrator     ../policy/test_policy.py::test_one_stolen_certificate_weakens_nothing_and_fires_an_alert
+                  tests/unit/storage/backup/restore/test_signer.c::test_digests_replace_a_broken_rotation_chain
 write access      test_takeover.py::test_a_forged_announcement_raises_an_alert_and_stops_nothing
                   test_takeover.py::test_with_too_many_announcements_nothing_is_witnessed_and_a_takeover_lists_a_loss
                   test_takeover_merge.py::test_the_backups_of_an_unrelated_cluster_add_no_user
@@ -29,10 +30,10 @@ from harness import policy
 from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, recover
-from harness.backup.remainders import wait_inherited
+from harness.backup.remainders import wait_inherited, wait_remainder
 from harness.backup.restore import time_between_writes
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, accept_losses
+from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, digest_of, losses
 from harness.backup.witnesses import wait_witnessed
 from harness.cluster import wait_for
 from harness.command import cli_json
@@ -129,6 +130,45 @@ def test_a_restore_to_before_an_attack_undoes_its_writes_but_not_its_changes_of_
 
     run(cluster, f"policy apply {original}", "pending cancel person/2/ --reason attack")
     assert cli_json(cluster, "pending", "list") == [] and readable(cluster) == [1, 2]
+
+
+def test_a_restore_with_a_retired_signer_lists_the_later_backups_as_a_loss(site):
+    cluster = site.cluster
+    site.run()
+    run(cluster, "user add leaver --no-password")
+    back_up_changes(cluster)
+    recorded, point = cli_json(cluster, "backup", "status")["fingerprint"], str(cluster.revision())
+    run(cluster, "key rotate backup", "backup create", "user delete leaver")
+    back_up_changes(cluster)
+    present, old = cli_json(cluster, "backup", "status")["fingerprint"], site.first.stored_cluster_id()
+    site.first.kill()
+
+    new = site.spare()
+    rejected = site.restore_on(new, "--signed-by", recorded)
+    assert digest_of(rejected, UNREADABLE_BACKUPS, "by a later signer") and len(losses(rejected)) == 2
+    assert f"their signer {present} may succeed" in rejected.stdout
+    assert_succeeded(accept_losses(site.restore_on(new, "--signed-by", recorded, "--at", point), UNREADABLE_BACKUPS))
+    new.start()
+    back_up_changes(new)
+    assert wait_remainder(new, old)["remainder"] == "unread"
+
+
+def test_a_restore_needs_consent_to_a_generation_that_none_of_its_keys_has_signed(site):
+    listed_key, (test_key, test_public) = site.key, site.new_key("test")
+    site.first.backup["recovery_keys"].append(test_public)
+    site.first.takeover_keys = [site.public_key]
+    site.run()
+    site.first.kill()
+    site.key = test_key
+    rogue = site.restored("no takeover key")
+    rogue.nodes[0].kill()
+    site.key = listed_key
+
+    assert digest_of(site.restore_on(site.spare()), "may be forged")
+    for options in ("--cluster", rogue.nodes[0].stored_cluster_id()), ("--takeover-key", test_key):
+        done = site.restore_on(site.spare(), "--rehearsal", *options)
+        assert_succeeded(done)
+        assert losses(done) == []
 
 
 def announce_with_a_copy(site, *expected_losses):

@@ -83,6 +83,7 @@ static void test_backups_from_before_the_rotation_are_restored(void **state)
     assert_true(plan->revision < sr_store_revision(world->fixture.store));
     assert_true(plan_has_warning(plan, "THE REQUESTED SIGNER IS RETIRED"));
     assert_true(plan_has_warning(plan, present));
+    assert_string_equal(plan->skipped_successor, present);
     sr_plan_free(plan);
     world_close(world);
 }
@@ -402,6 +403,33 @@ static void test_the_rotation_chain_continues_in_older_manifests(void **state)
     world_close(world);
 }
 
+/* No manifest shows that the last key succeeds the first two. */
+static void test_digests_replace_a_broken_rotation_chain(void **state)
+{
+    char old[SR_FINGERPRINT_CHARS + 1];
+    char present[SR_FINGERPRINT_CHARS + 1];
+    struct world *world = rotated_world();
+    struct sr_plan *before = uploaded_plan_ok(world, &anything);
+    (void)state;
+    for (unsigned i = 0; i < SR_BACKUP_RETIRED_KEYS_MAX + 1; i++) {
+        world_rotate_secret(world);
+    }
+    run_incremental_backup(world, 5);
+    fingerprint_of(1, old);
+    fingerprint_of(SR_BACKUP_RETIRED_KEYS_MAX + 2, present);
+    expect_all(world, present);
+    struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){.signed_by = old});
+    assert_string_equal(plan->skipped_successor, present);
+    sr_plan_free(plan);
+    /* Any key now counts as retired, but no digest leads to its manifests. */
+    Strongroom__Manifest *later = before->incrementals[0]->body;
+    later->since_revision = sr_store_revision(world->fixture.store);
+    forge(world, later, 1000, 999, later->since_revision + 1000);
+    expect_all(world, present);
+    sr_plan_free(before);
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +446,7 @@ int main(void)
         cmocka_unit_test(test_a_forged_successor_key_requires_a_fingerprint),
         cmocka_unit_test(test_backups_from_before_the_rotation_are_verified),
         cmocka_unit_test(test_the_rotation_chain_continues_in_older_manifests),
+        cmocka_unit_test(test_digests_replace_a_broken_rotation_chain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
