@@ -80,6 +80,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     assert f"using cluster {new}, the successor of cluster {old}, which was signed by {old_signer}" in verified
     restored = deployment.restore("--rehearsal", "--to", deployment.path / "restored")
     assert restored.returncode == 0 and f"source       cluster {new}" in restored.stdout, restored.stderr
+    assert "may be forged" not in restored.stdout  # a promotion needs no takeover key
     wait_inherited(cluster, old)
     assert record_wipes(cluster) == [("cluster", "")] + [("member", name) for name in ("n1", "n2", "n3")]
     wait_complete(standby, 1)
