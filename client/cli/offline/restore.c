@@ -39,7 +39,6 @@
 #include "proto/shared.h"
 #include "storage/backup/restore/archive_start.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
-#include "storage/backup/takeover/takeover_key.h"
 
 /* How many corrupt archives a restore skips. More indicate a different problem. */
 #define RESTORE_EXCLUDED_MAX 64
@@ -425,41 +424,6 @@ static void check_successor_keys(struct restore *restore, struct losses *losses)
     }
 }
 
-/* The policy in the backups does not count, because a forger has chosen it. */
-static bool is_signed_by_operator(const struct restore *restore,
-                                  const Strongroom__SignedGeneration *restored)
-{
-    for (size_t i = 0; i < restore->source.key_count; i++) {
-        if (sr_generation_is_signed_by(restored,
-                                       restore->source.keys[i]->public_half.signing_key)) {
-            return true;
-        }
-    }
-    return takeover_is_signed(&restore->takeover, &restore->config->policy, restored);
-}
-
-/* Any writer of the target can announce a generation, and store backups for it that the recovery
- * keys decrypt. It can also copy a signed generation, but then lacks the key that this names. */
-static void check_chosen_cluster(struct restore *restore)
-{
-    const struct sr_plan *plan = restore->plan;
-    char text[SR_GENERATION_TEXT_BYTES];
-    if (!plan->has_unrelated_cluster || restore->source.signed_by != NULL) {
-        return;
-    }
-    const Strongroom__Announcement *current = restore->source.current.body;
-    const Strongroom__SignedGeneration *restored = current->lineage->restored;
-    if (restored == NULL || !is_signed_by_operator(restore, restored) ||
-        !sr_plan_descends_from(plan, restored->signing_key.data)) {
-        losses_add(&restore->takeover.losses,
-                   "select a cluster with --cluster, or pass the key that signed its takeover as "
-                   "--takeover-key",
-                   "%s may be forged: none of your keys has signed its takeover. It is restored "
-                   "instead of the other clusters at the target",
-                   sr_generation_text(current->generation, text));
-    }
-}
-
 static int plan_takeover(const struct command_context *ctx, struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
@@ -490,7 +454,7 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
         parent.revision = restore->substitute->newest_revision;
     }
     restore->parent = parent;
-    check_chosen_cluster(restore);
+    restore_list_unsigned_cluster(&restore->takeover, &restore->source, plan);
     restore_list_skipped_signer(&restore->takeover.losses, plan, restore->source.settings.url);
     check_successor_keys(restore, &restore->takeover.losses);
     if (is_salvaged) {

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Words the losses of a restore from corrupt backups. Their texts enter the digest, so they have
- * nothing that depends on the order of the downloads, or on later backups of a running cluster.
+ * Words the losses of a restore from corrupt or doubtful backups. Their texts enter the digest, so
+ * they have nothing that depends on the order of the downloads, or on later backups of a running
+ * cluster.
  */
 #include "client/cli/offline/restore_losses.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+#include "storage/backup/takeover/takeover_key.h"
 
 bool restore_ends_early(const struct sr_plan *plan, int64_t last_revision)
 {
@@ -54,6 +57,40 @@ void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *pl
                    "%s has backups by a later signer, which are skipped: the writes after "
                    "revision %" PRId64 " are lost",
                    url, plan->revision);
+    }
+}
+
+/* The policy in the backups does not count, because a forger has chosen it. */
+static bool is_signed_by_operator(const struct takeover *takeover, const struct source *source,
+                                  const Strongroom__SignedGeneration *restored)
+{
+    for (size_t i = 0; i < source->key_count; i++) {
+        if (sr_generation_is_signed_by(restored, source->keys[i]->public_half.signing_key)) {
+            return true;
+        }
+    }
+    return takeover_is_signed(takeover, &source->config->policy, restored);
+}
+
+/* Any writer of the target can announce a generation, and store backups for it that the recovery
+ * keys decrypt. It can also copy a signed generation, but then lacks the key that this names. */
+void restore_list_unsigned_cluster(struct takeover *takeover, const struct source *source,
+                                   const struct sr_plan *plan)
+{
+    char text[SR_GENERATION_TEXT_BYTES];
+    if (!plan->has_unrelated_cluster || source->signed_by != NULL) {
+        return;
+    }
+    const Strongroom__Announcement *current = source->current.body;
+    const Strongroom__SignedGeneration *restored = current->lineage->restored;
+    if (restored == NULL || !is_signed_by_operator(takeover, source, restored) ||
+        !sr_plan_descends_from(plan, restored->signing_key.data)) {
+        losses_add(&takeover->losses,
+                   "select a cluster with --cluster, or pass the key that signed its takeover as "
+                   "--takeover-key",
+                   "%s may be forged: none of your keys has signed its takeover. It is restored "
+                   "instead of the other clusters at the target",
+                   sr_generation_text(current->generation, text));
     }
 }
 

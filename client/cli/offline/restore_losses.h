@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Describes what a restore loses because its backups or subject keys are corrupt (decision 0206).
+ * Describes what a restore loses because its backups or subject keys are corrupt (decision 0206),
+ * or their signers are in doubt (decision 0214).
  */
 #ifndef SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
 #define SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
 
+#include "client/cli/backup/source.h"
+#include "client/cli/offline/takeover.h"
 #include "client/cli/util/consent.h"
 #include "storage/backup/restore/stage.h"
 
@@ -18,6 +21,10 @@ void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *p
 /* Adds a loss if @plan lacks writes at @url because it skips a successor of its signer. */
 void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *plan,
                                  const char *url);
+/* Adds a loss to @takeover if only an announcement has made @plan choose its cluster, and no key of
+ * the operator has signed that. @source has a configuration. */
+void restore_list_unsigned_cluster(struct takeover *takeover, const struct source *source,
+                                   const struct sr_plan *plan);
 /* Adds the losses of the subject keys with which @result was built. Returns whether it has any. */
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result);
 

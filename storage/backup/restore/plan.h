@@ -83,7 +83,7 @@ struct sr_plan {
      * can have later writes and changes of access. Empty: there is none. */
     char skipped_successor[SR_FINGERPRINT_CHARS + 1];
     /* It was chosen as the current one, and another has full backups whose signers share no key
-     * rotation chain with its own. So only its announcement says that it has replaced that one. */
+     * rotation chain with its own. So only its announcement shows that it has replaced that one. */
     bool has_unrelated_cluster;
     struct sr_manifest **full; /* full backups, by revision */
     size_t full_count;
