@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Words the losses of a restore from corrupt or doubtful backups. Their texts enter the digest, so
- * they have nothing that depends on the order of the downloads, or on later backups of a running
+ * Words the losses of a restore from corrupt or unverified backups. Their texts enter the digest,
+ * so they have nothing that depends on the order of the downloads, or on later backups of a running
  * cluster.
  */
 #include "client/cli/offline/restore_losses.h"

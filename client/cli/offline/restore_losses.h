@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Describes what a restore loses because its backups or subject keys are corrupt (decision 0206),
- * or their signers are in doubt (decision 0214).
+ * or their signers are unverified (decision 0214).
  */
 #ifndef SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
 #define SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
