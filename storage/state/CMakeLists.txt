@@ -16,5 +16,6 @@ strongroom_library(sr_state
         erasure/due.c erasure/resolve.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c
         policy/dictionaries.c policy/discard.c policy/merge_action.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
-        policy/purge.c
+        policy/purge.c policy/admission.c policy/dictionary_command.c policy/index_command.c policy/pending_command.c
+        policy/purge_command.c policy/settings_command.c policy/step.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

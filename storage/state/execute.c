@@ -28,6 +28,7 @@
 #include "storage/state/lease/lease.h"
 #include "storage/state/lease/lease_access.h"
 #include "storage/state/lease/renewal.h"
+#include "storage/state/policy/admission.h"
 #include "storage/state/policy/policy_command.h"
 
 static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,

@@ -85,13 +85,11 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     }
 }
 
-static void decide(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message,
-                   Strongroom__V1__PolicyChange__ChangeCase kind)
+/* Proposes @change, which confirms or cancels an action for @reason. */
+static void decide(struct sr_api *api, struct sr_call *call, Strongroom__V1__PolicyChange change,
+                   const char *reason)
 {
-    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
-    change.change_case = kind;
-    change.confirm = (Strongroom__V1__PendingActionRequest *)message; /* or cancel: a union */
-    if (strlen(change.confirm->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+    if (strlen(reason) > SR_ERASURE_TEXT_BYTES_MAX) {
         sr_call_fail_api(call, SR_API_ERASURE_REASON);
     } else {
         api_policy_propose(api, call, change);
@@ -100,12 +98,14 @@ static void decide(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
 
 static void handle_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    decide(api, call, message, STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM);
+    Strongroom__V1__PendingActionRequest *request = (Strongroom__V1__PendingActionRequest *)message;
+    decide(api, call, SR_POLICY_CHANGE(CONFIRM, confirm, request), request->reason);
 }
 
 static void handle_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    decide(api, call, message, STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL);
+    Strongroom__V1__PendingActionRequest *request = (Strongroom__V1__PendingActionRequest *)message;
+    decide(api, call, SR_POLICY_CHANGE(CANCEL, cancel, request), request->reason);
 }
 
 static void handle_hold(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

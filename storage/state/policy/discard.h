@@ -4,7 +4,7 @@
  *
  * That deletes the only keys of any subject that this cluster lacks, so it is a pending action. The
  * action names the digests of the backups, so that it never covers one that appears after the
- * request. Apply thread.
+ * request. The functions follow the rules of step_internal.h.
  */
 #ifndef SR_STORAGE_STATE_POLICY_DISCARD_H
 #define SR_STORAGE_STATE_POLICY_DISCARD_H
@@ -21,16 +21,15 @@ struct sr_discard {
     uint8_t bytes[SR_DISCARD_DIGESTS_MAX][SR_SHA256_BYTES];
 };
 
-/* Describes the remainders of @cluster_id at all targets in @ret. SR_API_NO_REMAINDER. */
-enum sr_api_error sr_discard_select(struct sr_store *store, uint64_t cluster_id,
-                                    struct sr_discard *ret);
-/* Whether both name the same backups. */
-bool sr_discard_equals(const Strongroom__V1__PendingDiscard *a,
-                       const Strongroom__V1__PendingDiscard *b);
-/* Adds @action to the command's audit entry. */
-void sr_discard_describe(struct sr_store *store, const Strongroom__V1__PendingDiscard *action);
-/* Makes its backups count as inherited. Fails only if the store fails. */
-int sr_discard_run(struct sr_store *store, const Strongroom__V1__PendingDiscard *action,
-                   struct sr_err *err);
+struct sr_policy_step;
+
+/* Requests the discard of the remainders that the cluster of @request has at any target. */
+int sr_discard_request(struct sr_policy_step *step,
+                       const Strongroom__V1__DiscardRemainder *request);
+/* Adds the discard @action to the command's audit entry. */
+void sr_discard_describe(const struct sr_policy_step *step,
+                         const Strongroom__V1__PendingAction *action);
+/* Makes the backups of @action count as inherited. */
+int sr_discard_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);
 
 #endif

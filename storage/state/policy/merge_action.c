@@ -7,8 +7,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "storage/state/apply_internal.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/policy/revocations.h"
+#include "storage/state/policy/step_internal.h"
 
 bool sr_merge_action_is_valid(const Strongroom__V1__PendingMerge *merge)
 {
@@ -22,9 +23,12 @@ bool sr_merge_action_is_valid(const Strongroom__V1__PendingMerge *merge)
     return is_valid;
 }
 
-bool sr_merge_action_equals(const Strongroom__V1__PendingMerge *a,
-                            const Strongroom__V1__PendingMerge *b)
+/* Whether both have the same digests and revocations, in the same order. */
+static bool is_same_merge(const Strongroom__V1__PendingAction *one,
+                          const Strongroom__V1__PendingAction *other)
 {
+    const Strongroom__V1__PendingMerge *a = one->merge;
+    const Strongroom__V1__PendingMerge *b = other->merge;
     bool is_equal =
         a->n_manifest_sha256 == b->n_manifest_sha256 && a->n_revocations == b->n_revocations;
     for (size_t i = 0; is_equal && i < a->n_manifest_sha256; i++) {
@@ -56,8 +60,9 @@ static bool is_revoked(const Strongroom__V1__PolicyState *state, uint64_t id)
     return is_found;
 }
 
-bool sr_merge_action_has_effect(struct sr_store *store, const Strongroom__V1__PolicyState *state,
-                                const Strongroom__V1__PendingMerge *merge)
+/* Whether @merge names a backup that is still unread, or a revocation that @state lacks. */
+static bool changes_anything(struct sr_store *store, const Strongroom__V1__PolicyState *state,
+                             const Strongroom__V1__PendingMerge *merge)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
@@ -71,12 +76,13 @@ bool sr_merge_action_has_effect(struct sr_store *store, const Strongroom__V1__Po
     return has_effect;
 }
 
-void sr_merge_action_describe(struct sr_store *store, const Strongroom__V1__PendingMerge *merge)
+void sr_merge_action_describe(const struct sr_policy_step *step,
+                              const Strongroom__V1__PendingAction *action)
 {
-    struct sr_audit_description *description = &store->apply_context->audit.description;
-    sr_audit_detail(description, "merge", "%016" PRIx64, merge->cluster_id);
-    sr_audit_detail_text(description, "target", merge->target);
-    sr_audit_detail(description, "revocations", "%zu", merge->n_revocations);
+    struct sr_audit_description *description = sr_step_entry(step);
+    sr_audit_detail(description, "merge", "%016" PRIx64, action->merge->cluster_id);
+    sr_audit_detail_text(description, "target", action->merge->target);
+    sr_audit_detail(description, "revocations", "%zu", action->merge->n_revocations);
 }
 
 int sr_merge_action_inherit(struct sr_store *store, const Strongroom__V1__PendingMerge *merge,
@@ -87,4 +93,27 @@ int sr_merge_action_inherit(struct sr_store *store, const Strongroom__V1__Pendin
         sr_inherited_add(added, merge->cluster_id, sr_bytes_from(merge->manifest_sha256[i]), false);
     }
     return added->count > 0 ? sr_backup_inherit(store, added, false, err) : SR_OK;
+}
+
+int sr_merge_action_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
+{
+    const Strongroom__V1__PendingMerge *merge = action->merge;
+    (void)sr_revocations_add(&step->next, merge->revocations, merge->n_revocations);
+    step->revoked = step->next.revoked;
+    return sr_merge_action_inherit(step->store, merge, step->err);
+}
+
+int sr_merge_action_request(struct sr_policy_step *step, Strongroom__V1__PendingMerge *merge)
+{
+    (void)sr_step_name_entry(step, "policy.merge");
+    if (!sr_merge_action_is_valid(merge)) {
+        step->error = SR_API_BACKUP_INVALID;
+        return SR_OK;
+    }
+    Strongroom__V1__PendingAction wanted = SR_ACTION(MERGE, merge, merge);
+    sr_merge_action_describe(step, &wanted);
+    if (!changes_anything(step->store, &step->next, merge)) {
+        return SR_OK; /* the command was repeated */
+    }
+    return sr_step_request_action(step, wanted, is_same_merge, sr_merge_action_carry_out);
 }

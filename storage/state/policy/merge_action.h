@@ -15,18 +15,23 @@
 #include "proto/policy.pb-c.h"
 #include "storage/mvcc/store.h"
 
-/* Whether @merge is within its limits. Pure. The other functions require that. */
+/* Whether @merge is within its limits. Pure. */
 bool sr_merge_action_is_valid(const Strongroom__V1__PendingMerge *merge);
-/* Whether both have the same digests and revocations, in the same order. Pure. */
-bool sr_merge_action_equals(const Strongroom__V1__PendingMerge *a,
-                            const Strongroom__V1__PendingMerge *b);
-/* Whether @merge names a backup that is still unread, or a revocation that @state lacks. */
-bool sr_merge_action_has_effect(struct sr_store *store, const Strongroom__V1__PolicyState *state,
-                                const Strongroom__V1__PendingMerge *merge);
-/* Adds @merge to the command's audit entry. */
-void sr_merge_action_describe(struct sr_store *store, const Strongroom__V1__PendingMerge *merge);
-/* Records that the cluster has the control rows of its backups. Fails only if the store fails. */
+/* Records that the cluster has the control rows of the backups of the valid @merge. Fails only if
+ * the store fails. */
 int sr_merge_action_inherit(struct sr_store *store, const Strongroom__V1__PendingMerge *merge,
                             struct sr_err *err);
+
+/* These follow the rules of step_internal.h. */
+
+struct sr_policy_step;
+
+/* Requests @merge, unless the cluster has all of it already. The next state borrows from it. */
+int sr_merge_action_request(struct sr_policy_step *step, Strongroom__V1__PendingMerge *merge);
+/* Adds the merge @action to the command's audit entry. */
+void sr_merge_action_describe(const struct sr_policy_step *step,
+                              const Strongroom__V1__PendingAction *action);
+/* Adds the revocations of @action, and makes its backups count as inherited. */
+int sr_merge_action_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);
 
 #endif

@@ -9,8 +9,6 @@
 #include "proto/command.h"
 #include "storage/state/kv/revision.h"
 
-/* Returns why the policy forbids @command, or SR_API_NONE. */
-enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command);
 /* Executes @command, which is a PolicyChange. */
 int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/cleanup.h"
 #include "proto/limits.h"
+#include "storage/state/policy/step_internal.h"
 
 /* Removes the oldest of the @count @ids of the CA that has the most, until SR_REVOKED_MAX remain.
  * So a busy CA does not displace the revocations of another. */
@@ -54,4 +55,19 @@ struct sr_revocations_added sr_revocations_add(Strongroom__V1__PolicyState *stat
     state->revoked = list;
     state->n_revoked = total - added.forgotten;
     return added;
+}
+
+void sr_revocations_apply(struct sr_policy_step *step, const Strongroom__V1__Revocations *request)
+{
+    if (request->n_ids > SR_REVOKED_PER_COMMAND_MAX || step->command->user != NULL) {
+        step->error = SR_API_POLICY_INVALID;
+        return;
+    }
+    struct sr_revocations_added added =
+        sr_revocations_add(&step->next, request->ids, request->n_ids);
+    step->revoked = step->next.revoked;
+    struct sr_audit_description *description = sr_step_name_entry(step, "policy.revoke");
+    sr_audit_detail(description, "added", "%zu", added.count);
+    sr_audit_detail(description, "forgotten", "%zu", added.forgotten);
+    step->store->apply_context->audit.skip_entry = added.count == 0;
 }

@@ -17,4 +17,10 @@ struct sr_revocations_added {
 struct sr_revocations_added sr_revocations_add(Strongroom__V1__PolicyState *state,
                                                const uint64_t *ids, size_t count);
 
+struct sr_policy_step;
+
+/* Applies the command that adds revocations, by the rules of step_internal.h. It never waits,
+ * because the CA has signed them. */
+void sr_revocations_apply(struct sr_policy_step *step, const Strongroom__V1__Revocations *request);
+
 #endif

@@ -63,9 +63,14 @@ static inline Strongroom__Command *policy_decide(const char *actor, uint64_t id,
     Strongroom__Command *command =
         policy_command(actor, confirms ? STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM
                                        : STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL);
-    command->policy->confirm = commands_alloc(sizeof(*command->policy->confirm));
-    strongroom__v1__pending_action_request__init(command->policy->confirm);
-    command->policy->confirm->id = id;
+    Strongroom__V1__PendingActionRequest *request = commands_alloc(sizeof(*request));
+    strongroom__v1__pending_action_request__init(request);
+    request->id = id;
+    if (confirms) {
+        command->policy->confirm = request;
+    } else {
+        command->policy->cancel = request;
+    }
     return command;
 }
 
