@@ -72,7 +72,7 @@ storage:
   # change but a longer period is a pending action.
   # retention:
   #   - keys: person/*/ # a prefix, in which a star matches one segment
-  #     period: 8y # after a subject's last write, until `strongroom erase --due` lists it
+  #     period: 8y # after a subject's last write, until `strongroom erase due` lists it
   # Compress values of 128 bytes to 64 KiB with a dictionary (docs/operations/compression.md). At most 32
   # entries, of which the first that matches a key applies. Stored values stay readable after any change.
   # dictionaries:

@@ -124,7 +124,7 @@ tour_erasure() {
     check 0 '' "strongroom hold place person/4711/ --reason 'claim 17'"
     check 1 'legal hold' "strongroom erase person/4711/ --reason 'GDPR request' --yes"
     check 0 '^hidden person/4712/' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
-    check 0 '^complete' "strongroom erase person/4712/ --confirm --reason checked --yes --profile officer | tail -n 2"
+    check 0 '^complete' "strongroom pending confirm person/4712/ --reason checked --yes --profile officer | tail -n 2"
 }
 
 # kill_nodes COMMENT NUMBER...

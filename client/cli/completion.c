@@ -123,9 +123,10 @@ static void offer_all(const struct command_context *ctx, const char *prefix)
         for (size_t i = 0; (option = command_option_at(command, i)) != NULL; i++) {
             offer(prefix, option_name(option, word), option->help);
         }
-    } else if (command_arg_syntax(command, ctx->arg_count, word)) {
-        offer_values(prefix, word);
     } else {
+        if (command_arg_syntax(command, ctx->arg_count, word)) {
+            offer_values(prefix, word);
+        }
         for (size_t i = 0; ctx->arg_count == 0 && (command = command_at(i, NULL)) != NULL; i++) {
             const char *name = command_name_in(ctx->definition, command);
             offer(prefix, name, name != NULL ? command->summary : NULL);

@@ -32,7 +32,9 @@ static int add_option(struct command_context *ctx, char *word, char *next)
 static void add_word(struct command_context *ctx, char *word)
 {
     const struct command *command = NULL;
-    for (size_t i = 0; ctx->arg_count == 0 && (command = command_at(i, NULL)) != NULL; i++) {
+    /* `erase` has both an argument and commands. A script relies on "--" to mean the argument. */
+    bool is_argument = ctx->arg_count > 0 || (ctx->has_separator && ctx->definition->run != NULL);
+    for (size_t i = 0; !is_argument && (command = command_at(i, NULL)) != NULL; i++) {
         const char *name = command_name_in(ctx->definition, command);
         if (name != NULL && strcmp(name, word) == 0) {
             ctx->definition = command;

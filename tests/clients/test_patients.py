@@ -122,7 +122,7 @@ def load(client, txn, number, count):
 
 def erase(cluster, client, person):
     client.erase(person, "article 17")
-    output(cluster.call("r/operator/officer", "erase", person, "--confirm", "--reason=checked", "--yes"))
+    output(cluster.call("r/operator/officer", "pending", "confirm", person, "--reason=checked", "--yes"))
     wait_for(lambda: client.erasure(person).state.name == "COMPLETE", "the erasure")
 
 

@@ -135,7 +135,7 @@ static void list_hidden(struct report *report, const Strongroom__V1__ErasureStat
         return;
     }
     json_t *rows =
-        report_add_table(report, "Erasures in their grace period", "strongroom erase --status");
+        report_add_table(report, "Erasures in their grace period", "strongroom erase status");
     for (size_t i = 0; i < status->n_hidden; i++) {
         const Strongroom__HiddenSubject *hidden = status->hidden[i];
         report_add_row(rows, "{so so so so}", "subject",
@@ -162,7 +162,7 @@ static void list_readable(struct report *report,
         return;
     }
     json_t *rows =
-        report_add_table(report, "Backups with readable copies", "strongroom erase --status");
+        report_add_table(report, "Backups with readable copies", "strongroom erase status");
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
         report_add_row(rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
@@ -232,7 +232,7 @@ void report_erasure(struct report *report)
             "No subjects are configured. A deleted record stays in backups until they expire.");
         return;
     }
-    report_add_row(report_add_table(report, "Subjects", "strongroom erase --status"), "{sI sI sI}",
+    report_add_row(report_add_table(report, "Subjects", "strongroom erase status"), "{sI sI sI}",
                    "with_a_key", (json_int_t)status->subjects, "erasures",
                    (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
     if (state->completed < state->erasures) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom erase`, which requests, cancels, or confirms the erasure of a subject, and
- * waits until that has reached all members and backup targets. See docs/operations/erasure.md.
+ * Implements `strongroom erase` and its commands, and the part of `strongroom pending` that cancels
+ * or confirms an erasure. Each change waits until it has reached all members and backup targets.
+ * See docs/operations/erasure.md.
  */
 #include "client/cli/erasure/erase.h"
 
@@ -22,6 +23,7 @@
 #include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
+#include "proto/message.h"
 #include "proto/subject.h"
 
 #define NAME         "strongroom erase"
@@ -30,6 +32,7 @@
 #define WAIT_SECONDS 120
 
 struct erase {
+    const char *command; /* for messages */
     struct sr_remote *remote;
     char *subject;
     char *reason;
@@ -91,15 +94,17 @@ static void print_hidden(void *list, const Strongroom__HiddenSubject *hidden)
     json_array_append_new(list, erase_print_hidden(hidden, false));
 }
 
-static int print_status(struct erase *erase)
+static int run_status(struct command_context *ctx)
 {
+    struct sr_remote *remote = command_remote(ctx);
     json_t *hidden = json_array();
-    erase->status = erase_each_hidden(erase->remote, print_hidden, hidden, &erase->err);
-    if (erase->status == NULL) {
+    const Strongroom__V1__ErasureStatusResponse *status =
+        erase_each_hidden(remote, print_hidden, hidden, &ctx->err);
+    if (status == NULL) {
         json_decref(hidden);
-        return sr_remote_fail(erase->remote, &erase->err);
+        return sr_remote_fail(remote, &ctx->err);
     }
-    erase_print_status(erase->status, hidden);
+    erase_print_status(status, hidden);
     return EXIT_DONE;
 }
 
@@ -151,11 +156,10 @@ static int await_witnesses(struct erase *erase, json_t *result)
         witness_wait(erase->remote, (uint64_t)erase->wait_seconds * 1000, &erase->err);
     json_object_set_new(result, "uploaded", json_boolean(is_witnessed));
     json_object_set_new(result, "complete", json_false());
-    output_result(
-        result, "%s",
-        erase->cancels
-            ? ""
-            : "until then, --cancel undoes this, and a second administrator can --confirm it\n");
+    output_result(result, "%s",
+                  erase->cancels ? ""
+                                 : "until then, `strongroom pending cancel` undoes this, and a "
+                                   "second administrator can run `strongroom pending confirm`\n");
     return is_witnessed || erase->wait_seconds == 0 ? EXIT_DONE
                                                     : witness_fail(erase->remote, &erase->err);
 }
@@ -197,8 +201,8 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
     if (is_complete || erase->wait_seconds == 0) {
         return EXIT_DONE;
     }
-    return output_failure(NAME, EXIT_UNKNOWN,
-                          "see docs/operations/erasure.md, and follow it with `" NAME " --status`",
+    return output_failure(erase->command, EXIT_UNKNOWN,
+                          "see docs/operations/erasure.md, and follow it with `" NAME " status`",
                           "the records are deleted, but their key is not destroyed everywhere yet");
 }
 
@@ -207,9 +211,9 @@ static int check_subjects(struct erase *erase, char *const *subjects, size_t cou
 {
     for (size_t i = 0; i < count; i++) {
         if (!warn_of_limits(erase, subjects[i])) {
-            return output_failure(NAME, EXIT_USAGE,
+            return output_failure(erase->command, EXIT_USAGE,
                                   "`" NAME
-                                  " --status` prints the patterns. A subject ends with a slash",
+                                  " status` prints the patterns. A subject ends with a slash",
                                   "no pattern matches the subject %s", subjects[i]);
         }
     }
@@ -222,7 +226,7 @@ static int check_subjects(struct erase *erase, char *const *subjects, size_t cou
                                 : is_confirmed(what, number))) {
         return EXIT_DONE;
     }
-    return output_failure(NAME, EXIT_USAGE, "confirm it at a terminal, or use --yes",
+    return output_failure(erase->command, EXIT_USAGE, "confirm it at a terminal, or use --yes",
                           "nothing was erased");
 }
 
@@ -271,7 +275,7 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     size_t were_done = erase->cancels ? list.visible : list.erased;
     if (list.skipped > were_done) {
         return output_failure(
-            NAME, EXIT_FAILED,
+            erase->command, EXIT_FAILED,
             "`strongroom audit search --operation erasure` shows what happened to them",
             "%zu subjects were not hidden, and are %s", list.skipped - were_done,
             erase->cancels ? "already erased" : "NOT erased");
@@ -308,103 +312,118 @@ static int erase_subject(struct erase *erase)
                             erase_print_entry("erased", response->erasure));
 }
 
-int erase_decide(struct command_context *ctx, bool confirms)
+/* Reads the argument and the options that these commands share. */
+static struct erase erase_of(const struct command_context *ctx)
 {
-    struct erase erase = {.subject = ctx->args[0],
-                          .reason = (char *)(uintptr_t)option_text(ctx, "--reason", NULL),
-                          .assume_yes = confirms && option_is_set(ctx, "--yes"),
-                          .cancels = !confirms,
-                          .confirms = confirms,
-                          .wait_seconds = WAIT_SECONDS};
-    if (erase.reason == NULL) {
-        return command_usage(ctx, "ID must be a number, or a subject together with --reason TEXT");
-    }
-    erase.remote = command_remote(ctx);
-    return fetch_status(&erase) ? erase_subject(&erase) : sr_remote_fail(erase.remote, &erase.err);
+    return (struct erase){.command = ctx->command,
+                          .subject = ctx->args[0],
+                          .reason = sr_unconst(option_text(ctx, "--reason", NULL)),
+                          .assume_yes = option_is_set(ctx, "--yes"),
+                          .wait_seconds = option_number(ctx, "--wait", WAIT_SECONDS)};
 }
 
-static int record_wipe(struct command_context *ctx, struct erase *erase, const char *id)
+/* Whether the command has a reason, and either a subject or a file of subjects. */
+static bool is_complete_request(const struct command_context *ctx, const struct erase *erase)
 {
-    int64_t number = 0;
-    if (!text_to_id(id, &number) || erase->reason == NULL || erase->subject != NULL ||
-        option_is_set(ctx, "--from")) {
+    return erase->reason != NULL && (erase->subject != NULL) != option_is_set(ctx, "--from");
+}
+
+static int change_subjects(struct command_context *ctx, struct erase *erase)
+{
+    erase->remote = command_remote(ctx);
+    if (erase->subject == NULL) {
+        return erase_listed(ctx, erase, option_text(ctx, "--from", NULL));
+    }
+    return fetch_status(erase) ? erase_subject(erase) : sr_remote_fail(erase->remote, &erase->err);
+}
+
+int erase_decide(struct command_context *ctx, bool confirms)
+{
+    struct erase erase = erase_of(ctx);
+    erase.confirms = confirms;
+    erase.cancels = !confirms;
+    if (!is_complete_request(ctx, &erase)) {
         return command_usage(
-            ctx, "--wiped takes an ID from --status, with --reason and without SUBJECT");
+            ctx,
+            "specify the number of an action, or else a subject or --from FILE with --reason TEXT");
+    }
+    return change_subjects(ctx, &erase);
+}
+
+static int run_erase(struct command_context *ctx)
+{
+    struct erase erase = erase_of(ctx);
+    if (!is_complete_request(ctx, &erase)) {
+        return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT, or one of "
+                                  "the commands status, due, and wiped");
+    }
+    return change_subjects(ctx, &erase);
+}
+
+static int run_due(struct command_context *ctx)
+{
+    struct erase erase = erase_of(ctx);
+    erase.remote = command_remote(ctx);
+    return erase_listed(ctx, &erase, NULL);
+}
+
+static int run_wiped(struct command_context *ctx)
+{
+    int64_t id = 0;
+    if (!text_to_id(ctx->args[0], &id)) {
+        return command_usage(ctx, "ID must be that of a former key holder in `" NAME " status`");
     }
     Strongroom__V1__RecordWipeRequest request = STRONGROOM__V1__RECORD_WIPE_REQUEST__INIT;
-    request.id = (uint64_t)number;
-    request.reason = erase->reason;
-    erase->remote = command_remote(ctx);
-    if (sr_remote_call(erase->remote, SERVICE "RecordWipe", REMOTE_CHANGE, &request.base,
-                       &strongroom__v1__record_wipe_response__descriptor, NULL,
-                       &erase->err) == NULL) {
-        return sr_remote_fail(erase->remote, &erase->err);
-    }
+    request.id = (uint64_t)id;
+    request.reason = sr_unconst(option_text(ctx, "--reason", NULL));
+    (void)command_call(ctx, SERVICE "RecordWipe", REMOTE_CHANGE, &request.base,
+                       &strongroom__v1__record_wipe_response__descriptor);
     output_result(json_pack("{so}", "wiped", sr_json_id(request.id)),
                   "recorded that %016" PRIx64 " was wiped\n", request.id);
     return EXIT_DONE;
 }
 
-static int run_erase(struct command_context *ctx)
-{
-    bool only_status = option_is_set(ctx, "--status");
-    struct erase erase = {.subject = ctx->args[0],
-                          .reason = (char *)(uintptr_t)option_text(ctx, "--reason", NULL),
-                          .assume_yes = option_is_set(ctx, "--yes"),
-                          .cancels = option_is_set(ctx, "--cancel"),
-                          .confirms = option_is_set(ctx, "--confirm"),
-                          .wait_seconds = option_number(ctx, "--wait", WAIT_SECONDS)};
-    const char *wiped = option_text(ctx, "--wiped", NULL);
-    bool is_due = option_is_set(ctx, "--due");
-    if (only_status + is_due + erase.cancels + erase.confirms + (wiped != NULL) > 1) {
-        return command_usage(
-            ctx, "--status, --due, --cancel, --confirm, and --wiped are mutually exclusive");
-    }
-    if (wiped != NULL) {
-        return record_wipe(ctx, &erase, wiped);
-    }
-    const char *path = option_text(ctx, "--from", NULL);
-    if (only_status + is_due + (erase.subject != NULL) + (path != NULL) != 1 ||
-        (!only_status && !is_due && erase.reason == NULL)) {
-        return command_usage(
-            ctx, "specify SUBJECT or --from FILE with --reason TEXT, or --status, or --due");
-    }
-    erase.remote = command_remote(ctx);
-    if (only_status) {
-        return print_status(&erase);
-    }
-    if (erase.subject == NULL) {
-        return erase_listed(ctx, &erase, path);
-    }
-    return fetch_status(&erase) ? erase_subject(&erase) : sr_remote_fail(erase.remote, &erase.err);
-}
+#define YES_OPTION OPTION("--yes", "do not prompt for confirmation")
 
+/* Every subject ends with a slash (sr_subject_pattern_is_valid), so none is the name of a command.
+ */
 const struct command erase_commands[] = {
     COMMAND(
         "erase", "[SUBJECT]", run_erase, "permanently erase a subject, including from backups",
         "Hides the records of a subject, such as person/4711/. After erasure.grace_period "
-        "(default: 7 days), or when a second administrator confirms, the records are deleted and "
+        "(default: 7 days), or when a second administrator runs `strongroom pending confirm`, the "
+        "records are deleted and "
         "the key of their values is destroyed. This is irreversible and applies to all backups. "
         "Backups keep the names of the records, and values that were written before their pattern "
-        "was added to erasure.subjects.\n"
+        "was added to erasure.subjects. Until then, `strongroom pending cancel` makes the subject "
+        "visible again.\n"
         "Exits with 5 if the change has not reached all members and backup targets in time. The "
         "cluster continues on its own. The command does not wait for former key holders, such as "
-        "removed members, but the erasure is not complete until they are wiped.",
+        "removed members, but the erasure is not complete until they are wiped.\n"
+        "A subject ends with a slash, and the commands below do not. In a script, put an unchecked "
+        "SUBJECT last, after `--`, so that it is never taken for a command.",
+        OPTIONS(OPTION("--reason TEXT", "recorded permanently in the audit log; required"),
+                OPTION("--from FILE",
+                       "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
+                YES_OPTION, ERASE_WAIT_OPTION),
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase status", "", run_status, "print the patterns and the progress of erasures",
+        "Prints the subject patterns, the hidden subjects, the members and targets that may "
+        "still have a destroyed key, the former key holders, and the backups with readable copies.",
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase due", "", run_due, "list or erase the subjects whose retention has ended",
+        "Lists the subjects whose last write is older than their storage.retention. With "
+        "--reason, also erases them, as `strongroom erase` does.",
+        OPTIONS(OPTION("--reason TEXT", "erase them, and record this permanently in the audit log"),
+                YES_OPTION, ERASE_WAIT_OPTION),
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase wiped", "ID", run_wiped, "record that a former key holder was wiped",
+        "States that the former key holder ID, which `strongroom erase status` lists, no longer "
+        "has any subject key. The cluster cannot verify that.",
         OPTIONS(
-            OPTION("--reason TEXT", "recorded permanently in the audit log; required with SUBJECT"),
-            OPTION("--from FILE",
-                   "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
-            OPTION("--due", "list the subjects whose last write is older than their "
-                            "storage.retention; with --reason, erase them"),
-            OPTION("--cancel", "make a hidden subject visible again"),
-            OPTION("--confirm",
-                   "destroy the key of a hidden subject now; the requester may not confirm"),
-            OPTION("--wiped ID", "record that a former key holder no longer has any subject key"),
-            OPTION("--yes", "do not prompt for confirmation"),
-            OPTION("--wait SECONDS",
-                   "how long to wait for completion (default: 120); 0 returns at once",
-                   .max = 86400),
-            OPTION("--status",
-                   "print patterns, pending erasures, and backups with readable copies")),
+            OPTION("--reason TEXT", "recorded permanently in the audit log", .is_required = true)),
         REMOTE_OPTIONS),
     {0}};

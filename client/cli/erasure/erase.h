@@ -8,9 +8,13 @@
 #include "client/cli/core/command.h"
 #include "proto/erasure.pb-c.h"
 
-/* Confirms or cancels the erasure of the subject in the first argument, with the options --reason
- * and
- * --yes, and waits for the result to reach all key holders. Returns the exit code. */
+#define ERASE_WAIT_OPTION                                                                          \
+    OPTION("--wait SECONDS", "how long to wait for an erasure (default: 120); 0 returns at once",  \
+           .max = 86400)
+
+/* Confirms or cancels the erasure of the subject in the first argument, or of those in the file
+ * that --from names, and waits for the result to reach all key holders. Also reads the options
+ * --reason, --yes, and --wait. Returns the exit code. */
 int erase_decide(struct command_context *ctx, bool confirms);
 
 /* Calls @visit for each hidden subject, and returns the status, or NULL as sr_remote_call does.

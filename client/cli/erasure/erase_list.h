@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Erases the subjects that a file or the cluster lists, for `strongroom erase --from` and `--due`.
+ * Changes the subjects that a file or the cluster lists, for --from and `strongroom erase due`.
  */
 #ifndef SR_CLIENT_CLI_ERASURE_ERASE_LIST_H
 #define SR_CLIENT_CLI_ERASURE_ERASE_LIST_H

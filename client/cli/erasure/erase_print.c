@@ -41,7 +41,7 @@ json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, 
         const Strongroom__KeyCopy *copy = status->former_holders[i];
         bool is_done = copy->destroyed >= number;
         if (i == 0) {
-            output_result(NULL, "former key holders: wipe each, then run `strongroom erase --wiped "
+            output_result(NULL, "former key holders: wipe each, then run `strongroom erase wiped "
                                 "ID --reason TEXT`\n");
         }
         json_array_append_new(list, json_pack("{so ss ss sb}", "id", sr_json_id(copy->id), "kind",

@@ -23,7 +23,8 @@ json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entr
 json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canceled);
 /* Prints the backups that may hold readable values of erased subjects. @status may be NULL. */
 json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status);
-/* Prints the rest of --status. Takes the array @hidden, of the results of erase_print_hidden. */
+/* Prints the rest of `erase status`. Takes the array @hidden, of the results of erase_print_hidden.
+ */
 void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden);
 
 /* Returns "location", "member", "cluster", or "others". */

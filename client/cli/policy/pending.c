@@ -131,7 +131,7 @@ static void print_erasure(void *count, const Strongroom__HiddenSubject *hidden)
 {
     ++*(size_t *)count;
     json_t *id = json_stringn((const char *)hidden->subject.data, hidden->subject.len);
-    output_result(print_head(id != NULL ? id : json_string("(not UTF-8: see erase --status)"),
+    output_result(print_head(id != NULL ? id : json_string("(not UTF-8: see erase status)"),
                              "erasure", hidden->requester,
                              hidden->grace_period_ms - hidden->elapsed_ms),
                   "%s", "");
@@ -156,12 +156,21 @@ static int list(struct command_context *ctx)
     return EXIT_DONE;
 }
 
+/* A subject ends with a slash, so it is never a number. */
+static bool is_number(const char *id)
+{
+    return id[0] != 0 && id[strspn(id, "0123456789")] == 0;
+}
+
 static int decide(struct command_context *ctx, bool confirms)
 {
     const char *id = ctx->args[0];
-    size_t digits = strspn(id, "0123456789");
-    if (digits == 0 || id[digits] != 0) {
+    if (id == NULL || !is_number(id)) {
         return erase_decide(ctx, confirms);
+    }
+    if (option_is_set(ctx, "--from") || option_is_set(ctx, "--wait")) {
+        return command_usage(ctx,
+                             "--from and --wait are only for erasures, whose IDs are subjects");
     }
     Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
     request.id = strtoull(id, NULL, 10);
@@ -199,6 +208,9 @@ static int cancel(struct command_context *ctx)
 }
 
 #define REASON_OPTION OPTION("--reason TEXT", "recorded in the audit log; required for an erasure")
+#define FROM_OPTION                                                                                \
+    OPTION("--from FILE", "instead of ID, the erasures of the subjects in FILE, one on each "      \
+                          "line; - is standard input")
 
 const struct command pending_commands[] = {
     GROUP("pending", "list, confirm, and cancel the actions that wait for the grace period",
@@ -211,13 +223,16 @@ const struct command pending_commands[] = {
         "Prints the ID of each action, its requester, the rest of its grace period, and what it "
         "changes. The ID of an erasure is its subject.",
         REMOTE_OPTIONS),
-    COMMAND("pending confirm", "ID", confirm, "carry out a pending action now",
+    COMMAND("pending confirm", "[ID]", confirm, "carry out a pending action now",
             "The client certificate must be in cluster.administrators, and must not be the "
             "requester's. A purge is carried out once every witness has the confirmation, and the "
-            "command waits for that.",
-            OPTIONS(REASON_OPTION, OPTION("--yes", "do not prompt before a key is destroyed")),
+            "command waits for that. For an erasure, it destroys the subject's key, and waits "
+            "until no member or target has it, as `strongroom erase` describes.",
+            OPTIONS(REASON_OPTION, FROM_OPTION,
+                    OPTION("--yes", "do not prompt before a key is destroyed"), ERASE_WAIT_OPTION),
             REMOTE_OPTIONS),
-    COMMAND("pending cancel", "ID", cancel, "drop a pending action",
-            "Any administrator may cancel an action, including its requester.",
-            OPTIONS(REASON_OPTION), REMOTE_OPTIONS),
+    COMMAND("pending cancel", "[ID]", cancel, "drop a pending action",
+            "Any administrator may cancel an action, including its requester. Canceling an erasure "
+            "makes its subject visible again.",
+            OPTIONS(REASON_OPTION, FROM_OPTION, ERASE_WAIT_OPTION), REMOTE_OPTIONS),
     {0}};

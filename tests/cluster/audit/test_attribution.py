@@ -147,7 +147,7 @@ def test_administrators_need_the_end_user_too(own_cluster):
     assert "requires the metadata" in call("strongroom.v1.Erasure/Confirm", subject)
     assert call("strongroom.v1.Erasure/Query", field(1, "person/6/")) == ""
     for words in (("erase", "person/5/", "--reason", "article 17", "--yes"),
-                  ("erase", "person/5/", "--reason", "wrong person", "--cancel")):
+                  ("pending", "cancel", "person/5/", "--reason", "wrong person")):
         cluster.strongroom(*words, *STATED, client="root")
     admin(cluster, "role delete export")
 
@@ -174,7 +174,7 @@ def test_an_application_can_erase_the_subjects_of_its_role(cluster):
     call("Cancel", "person/3/")
     assert call("Query", "person/3/") == none and cluster.strongroom("get", "person/3/a").stdout == "1"
     call("Erase", "person/3/")
-    admin(cluster, "erase person/3/ --confirm --reason checked --yes")
+    admin(cluster, "pending confirm person/3/ --reason checked --yes")
     wait_for(lambda: call("Query", "person/3/") == field(2, 3), "the erasure to be complete")
     admin(cluster, "role revoke-permission care person/3 --prefix --erase")
     assert call("Query", "person/3/") == denied

@@ -125,9 +125,9 @@ def test_an_administrator_cannot_confirm_the_erasure_request_of_a_password_user(
     with channel(node) as client:
         client.unary_unary("/strongroom.v1.Erasure/Erase")(field(1, "person/1/") + field(2, "article 17"),
                                                            timeout=WAIT_TIMEOUT_S, metadata=[("token", login(web(node)))])
-    assert "other than its requester" in as_root("erase person/1/ --confirm --reason checked --yes").stderr
-    assert "user:nurse" in as_root("erase --status").stdout
-    assert as_root("erase person/1/ --cancel --reason checked --yes").returncode == 0
+    assert "other than its requester" in as_root("pending confirm person/1/ --reason checked --yes").stderr
+    assert "user:nurse" in as_root("erase status").stdout
+    assert as_root("pending cancel person/1/ --reason checked").returncode == 0
 
 
 def test_a_health_watch_ends_with_its_token(node):

@@ -86,7 +86,7 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
 
     def change(old):
         run(old, "user delete leaver", "user add intruder --no-password", "hold place person/1/ --reason case",
-            "erase person/4/ --cancel --reason mistake --yes")
+            "pending cancel person/4/ --reason mistake")
         hide(old, 2)
         erase(old, 3)
     new = miss(site, change)
@@ -101,7 +101,7 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
     accept(site, new, rejected)
     assert (users(new), holds(new), hidden(new), readable(new)) == (["stayer"], ["person/1/"], [2, 3], [1, 4])
 
-    run(new, "erase person/3/ --cancel --reason mistake --yes")
+    run(new, "pending cancel person/3/ --reason mistake")
     again = accept(site, new, merge(site, new))
     assert (again.returncode, texts(again), hidden(new)) == (0, [], [2]), again.stdout + again.stderr
 

@@ -101,7 +101,7 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
 
     hide(cluster, 1)
     erase(cluster, 2)
-    run(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
+    run(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --reason case", "user delete leaver",
         "index create ward --keys person/*/notes --field ward")
     cluster.pki.client("stolen")
     stolen = cluster.tls_context("stolen", alpn=())
@@ -136,7 +136,7 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
     node.kill()
     restored = site.restored()
     assert_has_the_changes(restored)
-    run(restored, "erase person/1/ --cancel --reason mistake --yes")
+    run(restored, "pending cancel person/1/ --reason mistake")
     assert readable(restored) == [1, 3, 4, 5]
 
 

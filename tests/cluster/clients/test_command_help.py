@@ -68,10 +68,21 @@ def test_each_option_is_completed():
     for words in commands():
         if names := children(*words):
             assert candidates(*words, "") == set(names)
-        else:
+        if not names or words == ["erase"]:  # which has both commands and options
             assert options(*words) == candidates(*words, "--"), words
     assert candidates("member", "add", "--z") == {"--zone"} and not candidates("member", "list", "--z")
     assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite", "erase"}
+
+
+@pytest.mark.parametrize("line, error", [
+    ("erase due/", "strongroom erase: specify SUBJECT"), ("erase -- due", "strongroom erase: specify SUBJECT"),
+    ("erase person/1/ status", "too many arguments"), ("erase due person/1/ --reason x", "too many arguments"),
+    ("erase wiped 1f", "missing option: --reason"), ("erase wiped person/1/ --reason x", "former key holder"),
+    ("pending confirm --reason x", "specify the number"), ("pending cancel person/1/ --from list --reason x", "specify the number"),
+    ("pending confirm 3 --from list", "only for erasures"), ("pending cancel 3 --wait 0", "only for erasures")])
+def test_subjects_commands_and_numbers_are_not_confused(line, error):
+    result = subprocess.run([STRONGROOM, *line.split()], capture_output=True, text=True, check=False)
+    assert result.returncode == 2 and error in result.stderr, result.stderr
 
 
 def test_each_option_that_the_code_reads_is_defined():

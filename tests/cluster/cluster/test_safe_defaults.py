@@ -26,7 +26,7 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     assert cluster.root("policy", "show").stdout.count("8y") == 2  # of the subjects' versions and of the audit log
     entries = [json.loads(line) for line in cluster.root("audit", "search", "--json").stdout.splitlines()]
     assert {"auth.policy", "put", "range"} <= {entry["operation"] for entry in entries}
-    assert "person/*/" in cluster.call("r/operator/officer", "erase", "--status").stdout
+    assert "person/*/" in cluster.call("r/operator/officer", "erase", "status").stdout
     assert "officer.key to another" in cluster.made.stdout
     assert "auth.required" in cluster.root("auth", "disable").stderr
 

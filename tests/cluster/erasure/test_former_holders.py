@@ -77,7 +77,7 @@ def test_complete_erasures_are_distinguished_from_more_pending_ones_than_are_lis
     second.kill()
     request(*range(141, 146))
     [holder] = [one for one in status(leader).former_holders if one.name == first.name]
-    cluster.strongroom("erase", "--wiped", f"{holder.id:016x}", "--reason", "shredded")
+    cluster.strongroom("erase", "wiped", f"{holder.id:016x}", "--reason", "shredded")
     wait_complete(leader, 140)
     assert states(3, 131, 140, 141, 145) == ["COMPLETE"] * 3 + ["DESTROYING"] * 2
     record_wipes(cluster)
@@ -109,7 +109,7 @@ def test_an_erasure_waits_for_a_former_location(deployment, change):  # noqa: F8
 def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  # noqa: F811
     cluster, node = start(deployment, 1)
     [in_use] = status(node).state.copies
-    rejected = cluster.strongroom("erase", "--wiped", f"{in_use.id:x}", "--reason", "false", check=False)
+    rejected = cluster.strongroom("erase", "wiped", f"{in_use.id:x}", "--reason", "false", check=False)
     assert "not a former key holder" in rejected.stderr
 
     assert node.stop() == 0

@@ -20,7 +20,7 @@ from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import wait_complete  # noqa: F401
-from harness.erasure.cluster import history, record_wipes, restore_new_cluster
+from harness.erasure.cluster import cancel_erasure, history, record_wipes, restore_new_cluster
 from harness.erasure.investigator import Investigator
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
@@ -47,8 +47,8 @@ def node(deployment):
     return node
 
 
-def as_client(cluster, name, *words):
-    return cluster.strongroom("erase", SUBJECT, "--reason", "checked", "--yes", *words, client=name, check=False)
+def as_client(cluster, name, command="erase --yes"):
+    return cluster.strongroom(*command.split(), SUBJECT, "--reason", "checked", client=name, check=False)
 
 
 def steps(cluster):
@@ -76,13 +76,13 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db")
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"person/2/notes" in exported and b"person/1/" not in exported
-    assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "--status").stdout
+    assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "status").stdout
     assert Report(cluster).results("erasure", "grace period: 1.") == ["attention"]
 
-    assert not erase(cluster, SUBJECT, "--cancel")["hidden"]
+    assert not cancel_erasure(cluster, SUBJECT)["hidden"]
     assert records(node) == records(node, revision=before) == ALL_RECORDS
     assert send(node, **repeat).prev_kv.value == b"gout"
-    assert "no erasure in its grace period" in as_client(cluster, "root", "--cancel").stderr
+    assert "no erasure in its grace period" in as_client(cluster, "root", "pending cancel").stderr
     assert steps(cluster) == [("erasure.erase", "ok"), ("erasure.cancel", "ok"),
                               ("erasure.cancel", "SUBJECT_NOT_HIDDEN")]
     assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == ALL_RECORDS
@@ -92,10 +92,10 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
     cluster = deployment.cluster
     assert as_client(cluster, "root").returncode == 0
     assert as_client(cluster, "app").returncode == 0  # does not change the requester
-    assert "other than its requester" in as_client(cluster, "root", "--confirm").stderr
+    assert "other than its requester" in as_client(cluster, "root", "pending confirm --yes").stderr
     assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
 
-    assert "complete." in as_client(cluster, "app", "--confirm").stdout
+    assert "complete." in as_client(cluster, "app", "pending confirm --yes").stdout
     assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
     assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
     put(node, b"person/1/notes", b"a new record")
@@ -106,7 +106,7 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
         cluster.strongroom("user", "add", user, "--no-password")
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
-    assert "other than its requester" in as_client(cluster, "app", "--confirm").stderr
+    assert "other than its requester" in as_client(cluster, "app", "pending confirm --yes").stderr
     assert status(node).state.erasures == 1
 
 
@@ -120,7 +120,7 @@ def test_a_full_disk_rejects_a_request_but_not_a_cancellation(deployment, node):
     wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
     assert "space exceeded" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
     assert [hidden.subject for hidden in status(node).hidden] == [SUBJECT.encode()]
-    assert "visible again" in as_client(cluster, "app", "--cancel", "--wait", "0").stdout
+    assert "visible again" in as_client(cluster, "app", "pending cancel --wait 0").stdout
     assert not status(node).hidden
 
 
@@ -147,7 +147,7 @@ def test_a_clock_jump_does_not_end_the_grace_period(deployment, node):
     wait_rounds(node)
     confirm(node, 8 * DAY_S)
     wait_rounds(node)
-    erase(deployment.cluster, SUBJECT, "--cancel")
+    cancel_erasure(deployment.cluster, SUBJECT)
     assert records(node) == ALL_RECORDS
 
 
@@ -161,10 +161,10 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(depl
     earliest_ms = (time.time() + 36 * DAY_S) * 1000
     wait_for(lambda: [one.due_ms > earliest_ms for one in status(node).hidden] == [True, True], "new due dates")
     assert records(node) == {}
-    erase(cluster, "person/2/", "--cancel")
+    cancel_erasure(cluster, "person/2/")
     assert records(node) == OTHERS
     record_wipes(cluster)
-    assert "complete." in as_client(cluster, "root", "--confirm").stdout
+    assert "complete." in as_client(cluster, "root", "pending confirm --yes").stdout
     assert records(node) == OTHERS
 
 
@@ -192,7 +192,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     full = [one for one in result["readable_backups"] if one["type"] == "full"]
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
     assert Report(cluster).results("erasure", "The last backup with such values expires by 2") == ["attention"]
-    assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "--status").stdout
+    assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "status").stdout
     assert node.stop() == 0
     assert not Investigator(deployment.key).read_node(node).finds(needles)
 

@@ -12,7 +12,7 @@ from harness.backup.restore import BackedUpCluster
 from harness.backup.takeover import LATER_BACKUPS, losses, wait_announced
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
-from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
+from harness.erasure.cluster import cancel_erasure, erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
 from harness.failover import promote, replicate, wait_leaderless
 
 FIRST, SECOND = {b"person/1/notes": b"1"}, {b"person/2/notes": b"2"}
@@ -102,7 +102,7 @@ def test_a_restore_of_a_predecessor_uses_the_keys_that_have_the_last_erasure(reg
         regions.wait_backed_up()
     fail_over(regions)
     if not loses_erasure:
-        erase(cluster, "person/1/", "--cancel")
+        cancel_erasure(cluster, "person/1/")
         erase(cluster, "person/2/")
     standby.kill()
     cluster.nodes = [primary]

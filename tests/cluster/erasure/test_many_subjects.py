@@ -93,9 +93,9 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
         start_with_subjects(cluster)
         add(node, range(count + 1))
 
-        def run(numbers, *options, last="", **how):
+        def run(numbers, *options, command="erase", last="", **how):
             (tmp_path / "list").write_text("".join(subject(number) + "\r\n" for number in numbers) + last)
-            return cluster.strongroom("erase", "--from", tmp_path / "list", "--reason", "the provider left", "--json",
+            return cluster.strongroom(*command.split(), "--from", tmp_path / "list", "--reason", "the provider left", "--json",
                                       *options, **how)
 
         assert "person/typo" in run(range(count), "--yes", last="person/typo", check=False).stderr
@@ -104,17 +104,17 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
         assert node.stop() == 0
         cluster.start()
         assert len(records(node)) == 1 and status(node).state.hidden_count == count
-        hidden = json.loads(cluster.strongroom("erase", "--status", "--json").stdout)["hidden"]
+        hidden = json.loads(cluster.strongroom("erase", "status", "--json").stdout)["hidden"]
         assert [one["subject"] for one in hidden] == [subject(number) for number in range(count)]
         assert len(cluster.strongroom("pending", "list", "--json").stdout.splitlines()) == count
 
-        run(range(100), "--cancel")
-        assert "after 100 of 400" in run(range(400), "--confirm", "--yes", check=False).stderr
-        assert "100 subjects were not hidden" in run(range(200), "--confirm", "--yes", client="officer", check=False).stderr
+        run(range(100), command="pending cancel")
+        assert "after 100 of 400" in run(range(400), "--yes", command="pending confirm", check=False).stderr
+        assert "100 subjects were not hidden" in run(range(200), "--yes", command="pending confirm", client="officer", check=False).stderr
         for changed in 200, 0:
-            done = json.loads(run(range(100, 400), "--confirm", "--yes", client="officer").stdout)
+            done = json.loads(run(range(100, 400), "--yes", command="pending confirm", client="officer").stdout)
             assert (done["subjects"], done["skipped"], done["complete"]) == (changed, 300 - changed, True)
-        assert "already erased" in run([100], "--cancel", check=False).stderr
+        assert "already erased" in run([100], command="pending cancel", check=False).stderr
         cluster.apply_policy({"erasure.grace_period": "1s"})
         run(range(50), "--yes")
         wait_complete(node, 350)

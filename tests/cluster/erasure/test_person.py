@@ -87,7 +87,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     assert client.run("blob", "get", SCAN) == LETTER and PROFILE in client.found()
 
     erase(cluster, "person/1/")
-    cluster.strongroom("erase", "person/1/", "--confirm", "--reason", "checked", "--yes", client="root")
+    cluster.strongroom("pending", "confirm", "person/1/", "--reason", "checked", "--yes", client="root")
     wait_complete(node, 1)
     assert client.library("query", "person/1/") == ["complete", "0"]
     assert_nothing_remains(client, revision, time)

@@ -125,7 +125,7 @@ def test_a_hold_at_a_target_that_the_restore_could_not_read_blocks_the_erasure(s
     new.pki.client("root")
 
     def assert_is_blocked():
-        rejected = new.strongroom(*"erase person/1/ --confirm --reason checked --yes --wait 0".split(), client="root", check=False)
+        rejected = new.strongroom(*"pending confirm person/1/ --reason checked --yes --wait 0".split(), client="root", check=False)
         assert rejected.returncode != 0 and MAY_LACK_HOLDS in rejected.stderr, rejected.stderr
         assert targets(new)["second"]["blocks_erasures"]
         assert hidden(new) == [1] and status(new.nodes[0]).state.erasures == 0

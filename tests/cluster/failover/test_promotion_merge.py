@@ -90,7 +90,7 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
     hide(cluster, 4)
     stop_standbys(site)
 
-    unwitnessed(cluster, "erase person/3/ --cancel --reason mistake --yes", "hold place person/4/ --reason case", "user delete leaver",
+    unwitnessed(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --reason case", "user delete leaver",
                 "index create ward --keys person/*/notes --field ward")
     hide(cluster, 1, "--wait 0")
     erase(cluster, 2)
@@ -135,7 +135,7 @@ def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
     with unreachable(site.target):
         unwitnessed(cluster, "user delete leaver")
         run(cluster, "erase staff/1/ --reason request --yes --wait 0")
-        run(cluster, "erase staff/1/ --confirm --reason checked --yes --wait 0", client="root")
+        run(cluster, "pending confirm staff/1/ --reason checked --yes --wait 0", client="root")
         assert not status(site.first).hidden and cluster.get("staff/1/notes") == ""
         back_up_changes(cluster, slice(1, None))
         site.first.kill()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests retained history, legal holds, purges, and `erase --due` through the command, also after restores."""
+"""Tests retained history, legal holds, purges, and `erase due` through the command, also after restores."""
 
 import contextlib
 import json
@@ -114,7 +114,7 @@ def test_a_restore_to_an_earlier_point_keeps_holds_and_erasures(deployment, opti
         put(node, KEY.encode(), value)
         before = put(node, b"person/2/plan", value)
     erase(cluster, "person/2/")
-    cluster.strongroom("erase", "person/2/", "--confirm", "--yes", "--reason", "checked", client="root")
+    cluster.strongroom("pending", "confirm", "person/2/", "--yes", "--reason", "checked", client="root")
     compact(node)
     deployment.wait_backed_up()
     run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
@@ -132,7 +132,7 @@ def test_a_hold_stops_an_erasure_and_is_audited_and_reported(deployment):
     erase(cluster, SUBJECT)
     run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
     assert records(node) == {KEY.encode(): b"rest"}
-    assert "legal hold" in cluster.strongroom("erase", SUBJECT, "--confirm", "--yes", "--reason", "x", client="root", check=False).stderr
+    assert "legal hold" in cluster.strongroom("pending", "confirm", SUBJECT, "--yes", "--reason", "x", client="root", check=False).stderr
     assert [(row["subject"], row["reason"]) for row in Report(cluster)["Legal holds"]] == [(SUBJECT, "case 17")]
     request_and_confirm(cluster, "hold", "release", SUBJECT)
     assert [entry["operation"] for entry in audited.search(cluster, "--key", KEY) if "case 17" in str(entry)] == [
@@ -154,25 +154,25 @@ def test_time_only_makes_subjects_due(deployment):
     run(cluster, "hold", "place", "person/2/", "--reason", "case 17")
     set_clock(node, 8 * DAY_S)
     wait_rounds(node)
-    assert run(cluster, "erase", "--due") == []
+    assert run(cluster, "erase", "due") == []
     confirm(node, 8 * DAY_S)
-    wait_for(lambda: run(cluster, "erase", "--due"), "the confirmed time")
+    wait_for(lambda: run(cluster, "erase", "due"), "the confirmed time")
     put(node, b"person/3/notes", b"seen")
     compact(node)
-    due = run(cluster, "erase", "--due")
+    due = run(cluster, "erase", "due")
     assert [one["subject"] for one in due] == [SUBJECT] and values(cluster) == ["rest", "rest"]
-    assert run(cluster, "erase", "--due", "--reason", "schedule", "--yes", "--wait", "0")[-1]["subjects"] == 1
-    assert run(cluster, "erase", "--due") == values(cluster) == []
+    assert run(cluster, "erase", "due", "--reason", "schedule", "--yes", "--wait", "0")[-1]["subjects"] == 1
+    assert run(cluster, "erase", "due") == values(cluster) == []
 
     cluster.strongroom("pending", "cancel", SUBJECT, "--reason", "too early")
-    assert run(cluster, "erase", "--due") == due
+    assert run(cluster, "erase", "due") == due
     erase(cluster, SUBJECT, "--wait", "0")
     run(cluster, "hold", "place", SUBJECT, "--reason", "case 18")
     request_and_confirm(cluster, "hold", "release", SUBJECT)
     compact(node)
-    assert run(cluster, "erase", "--due") == due
+    assert run(cluster, "erase", "due") == due
     send(node, messages.PutRequest(key=KEY.encode(), ignore_value=True))
-    assert run(cluster, "erase", "--due") == []
+    assert run(cluster, "erase", "due") == []
 
 
 @contextlib.contextmanager
@@ -244,7 +244,7 @@ def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
     cluster.strongroom("del", "old/1/plan")
     point = deployment.wait_backed_up()
     erase(cluster, "old/1/")
-    cluster.strongroom("erase", "old/1/", "--confirm", "--yes", "--reason", "checked", "--wait", "0", client="root", check=False)
+    cluster.strongroom("pending", "confirm", "old/1/", "--yes", "--reason", "checked", "--wait", "0", client="root", check=False)
     put(node, b"lock", b"")
     deployment.wait_backed_up()
     deployment.policy_options = []
@@ -259,7 +259,7 @@ def test_a_restore_keeps_the_history_that_follows_an_erased_version(deployment):
     put(node, KEY.encode(), b"erased too")
     point = deployment.wait_backed_up()
     erase(cluster, SUBJECT)
-    cluster.strongroom("erase", SUBJECT, "--confirm", "--yes", "--reason", "checked", client="root")
+    cluster.strongroom("pending", "confirm", SUBJECT, "--yes", "--reason", "checked", client="root")
     assert restore_new_cluster(deployment, "--at", str(point)).returncode == 0
     deployment.start(node.backup)
     for value in b"rest", b"walk":
@@ -278,7 +278,7 @@ def test_a_restore_drops_retained_versions_without_a_key_only_with_consent(deplo
     shutil.copytree(deployment.target, tmp_path / "stale")
     cluster.start()
     erase(cluster, "person/2/")
-    cluster.strongroom("erase", "person/2/", "--confirm", "--yes", "--reason", "checked", client="root")
+    cluster.strongroom("pending", "confirm", "person/2/", "--yes", "--reason", "checked", client="root")
     put(node, KEY.encode(), b"evidence")
     cluster.strongroom("del", KEY)
     run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")

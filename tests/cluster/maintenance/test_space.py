@@ -154,7 +154,7 @@ def test_an_erasure_frees_retained_history_in_a_full_database(one_node):
     wait_for(lambda: put(node, "person/1/plan", os.urandom(MIB // 2)), "a full database")
     wait_for(lambda: metric(node, 'cluster_alarms{alarm="NOSPACE"}') == 1, "the alarm")
     erase(one_node, "person/1/")
-    one_node.strongroom("erase", "person/1/", "--confirm", "--yes", "--reason", "checked", client="root")
+    one_node.strongroom("pending", "confirm", "person/1/", "--yes", "--reason", "checked", client="root")
     compact(one_node)
     wait_for_puts(node)
 
@@ -168,7 +168,7 @@ def test_a_bulk_erasure_leaves_space_for_records(one_node):
     erase(one_node, "person/1/")
     assert rejection(node, messages.EraseRequest(subject=b"person/2/", reason="due")) == EXCEEDED
     assert put(node, "probe") is None
-    one_node.strongroom("erase", "person/1/", "--confirm", "--yes", "--reason", "checked", client="root")
+    one_node.strongroom("pending", "confirm", "person/1/", "--yes", "--reason", "checked", client="root")
     erase(one_node, "person/2/")
 
 

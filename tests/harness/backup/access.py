@@ -24,7 +24,7 @@ def hide(cluster, number, options=""):
 def erase(cluster, number):
     """Destroys the subject's key. The erasure may then still wait for the wipe of an earlier cluster."""
     hide(cluster, number, "--wait 0")
-    run(cluster, f"erase person/{number}/ --confirm --reason checked --yes --wait 0", client="root", check=False)
+    run(cluster, f"pending confirm person/{number}/ --reason checked --yes --wait 0", client="root", check=False)
     assert number not in hidden(cluster) + readable(cluster)
 
 

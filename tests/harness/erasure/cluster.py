@@ -68,11 +68,15 @@ def erase(cluster, subject, *options, code=0):
     return json.loads(done.stdout)
 
 
+def cancel_erasure(cluster, subject):
+    return json.loads(cluster.strongroom("pending", "cancel", subject, "--reason", "article 17", "--json").stdout)
+
+
 def record_wipes(cluster):
     """Records that all former key holders were wiped, and returns them as sorted (kind, name)."""
-    former = json.loads(cluster.strongroom("erase", "--status", "--json").stdout)["former_holders"]
+    former = json.loads(cluster.strongroom("erase", "status", "--json").stdout)["former_holders"]
     for holder in former:
-        cluster.strongroom("erase", "--wiped", holder["id"], "--reason", "shredded")
+        cluster.strongroom("erase", "wiped", holder["id"], "--reason", "shredded")
     return sorted((holder["kind"], holder["name"]) for holder in former)
 
 
