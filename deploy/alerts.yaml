@@ -101,6 +101,13 @@ groups:
           summary: The client port is being flooded.
           description: "{{ $value }} connections per second fail their handshake on {{ $labels.member }} of {{ $labels.cluster }}."
           runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
+      - alert: StrongroomAttackSuspected
+        expr: max by (cluster, cluster_id, member) (strongroom_takeover_unverified * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) == 1
+        labels: {severity: critical, condition: takeover}
+        annotations:
+          summary: A takeover cannot be verified.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} ignores a successor that it cannot verify. Either that is forged, or two clusters are serving."
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
   - name: strongroom-backups
     rules:
       - record: strongroom:node_with_leader

@@ -26,7 +26,7 @@ add_executable(strongroom
     offline/check.c offline/disk_rows.c offline/takeover_patterns.c
     offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
-    offline/unseal.c
+    offline/takeover_hidden.c offline/unseal.c
     policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c

@@ -224,14 +224,19 @@ static void check_members(const struct sr_admin_options *node, const struct sr_a
     }
 }
 
+bool sr_has_unverified_successor(const struct sr_admin_options *node)
+{
+    uint64_t reported_ns =
+        node->unverified_successor_ns != NULL ? *node->unverified_successor_ns : 0;
+    return reported_ns != 0 && sr_clock_monotonic_ns() - reported_ns < UNVERIFIED_NS;
+}
+
 static void check_quorum(const struct sr_admin_options *node, const struct sr_admin_members *view,
                          struct sr_findings *findings)
 {
     const char *name = node->node_name;
-    uint64_t reported_ns =
-        node->unverified_successor_ns != NULL ? *node->unverified_successor_ns : 0;
-    add_if(findings, reported_ns != 0 && sr_clock_monotonic_ns() - reported_ns < UNVERIFIED_NS,
-           &takeover_unverified, name, "ignores a successor that it cannot verify");
+    add_if(findings, sr_has_unverified_successor(node), &takeover_unverified, name,
+           "ignores a successor that it cannot verify");
     if (view->info.is_detached) {
         add_if(findings, true, &detached, name,
                "is detached for a promotion, and receives no writes");

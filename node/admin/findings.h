@@ -39,6 +39,8 @@ struct sr_finding_kind {
 void sr_findings_add(struct sr_findings *findings, const struct sr_finding_kind *kind,
                      const char *subject, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* Whether @node has recently ignored a successor that it cannot verify. */
+bool sr_has_unverified_successor(const struct sr_admin_options *node);
 /* Adds the findings about backups. Only for a node with a leader, as its catalog is current. */
 void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings *findings);
 

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/admin/exposition.h"
+#include "node/admin/findings.h"
 #include "proto/limits.h"
 #include "proto/pending_action.h"
 #include "storage/state/policy/policy_state.h"
@@ -138,6 +139,9 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
         {"startup_unverified",
          "Whether the rollback check at startup still restricts this node's vote.",
          info.is_unverified},
+        {"takeover_unverified",
+         "Whether this node has ignored a takeover that it cannot verify in the last five minutes.",
+         sr_has_unverified_successor(node)},
         {"applied_index", "Last index applied to the state.", info.applied_index},
         {"raft_log_stall_seconds",
          "How long the pending Raft log write has been waiting for the disk.",

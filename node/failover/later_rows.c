@@ -194,6 +194,7 @@ static struct sr_control_stamp find_position(struct search *search)
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(options->store);
     Strongroom__Generation generation =
         sr_generation_of(membership, membership->lineage, options->dir->cluster_id);
+    standby->generation = generation;
     standby->store_id = generation.store_id;
     standby->cluster_id = generation.cluster_id;
     standby->committed_index = options->committed_index;

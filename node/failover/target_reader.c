@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/thread.h"
 #include "storage/state/backup/backups.h"
 
@@ -71,6 +72,39 @@ static void fetch(struct sr_target_reader *reader, uint64_t cluster_id, uint64_t
     }
 }
 
+/* ---- Delete markers ---- */
+
+static int find_hidden(const struct sr_target_reader *reader, struct sr_err *err)
+{
+    struct sr_target *target = reader->connections[0];
+    struct sr_known_backups in_catalog = {
+        .cluster_id = prefix_id_of(reader),
+        .last_full = chain_of(reader, SR_ARCHIVE_FULL)->last_sequence,
+        .last_incremental = chain_of(reader, SR_ARCHIVE_INCREMENTAL)->last_sequence};
+    bool is_fetched = false;
+    SR_TRY(sr_hidden_find_announcement(target, &reader->standby->generation, NULL, err));
+    for (size_t i = 0; i < reader->fetched_count; i++) {
+        is_fetched |= reader->fetched[i].cluster_id == in_catalog.cluster_id;
+        SR_TRY(sr_hidden_find_backup(target, &reader->fetched[i].known, err));
+    }
+    return is_fetched ? SR_OK : sr_hidden_find_backup(target, &in_catalog, err);
+}
+
+static void check_hidden(struct sr_target_reader *reader)
+{
+    struct sr_err err = {0};
+    int status = find_hidden(reader, &err);
+    if (sr_hidden_is_unsupported(status)) {
+        sr_log(SR_LOG_WARN, "failover", "cannot check whether delete markers hide later backups",
+               "reason=\"%s\"", err.text);
+    } else if (status != SR_OK) {
+        reader->result = SR_READER_INCOMPLETE;
+        reader->err = err;
+    }
+}
+
+/* ---- The thread ---- */
+
 static void read_target(struct sr_target_reader *reader)
 {
     const struct sr_standby_state *standby = reader->standby;
@@ -90,9 +124,10 @@ static void read_target(struct sr_target_reader *reader)
     for (size_t i = 0; i < standby->later_count; i++) {
         fetch(reader, standby->later_clusters[i], 0, 0);
     }
+    if (reader->result == SR_READER_COMPLETE) {
+        check_hidden(reader);
+    }
 }
-
-/* ---- The thread ---- */
 
 static void *run(void *arg)
 {

@@ -21,6 +21,7 @@
 struct sr_standby_state {
     const Strongroom__BackupCatalog *catalog;
     const struct sr_backup_secret *secret; /* NULL: it has none */
+    Strongroom__Generation generation;     /* of cluster_id */
     uint64_t store_id;
     uint64_t cluster_id; /* that has written the end of its log */
     uint64_t committed_index;

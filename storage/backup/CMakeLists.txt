@@ -10,4 +10,5 @@ strongroom_library(sr_restore
         restore/plan_manifests.c restore/plan_signer.c restore/archive_start.c restore/restore_test.c restore/stage.c
         audit_segment.c key_page.c subject_keys.c restore/subject_keys_fetch.c verify/verify.c
         takeover/announcement.c takeover/control_fetch.c takeover/heartbeat.c takeover/takeover_key.c
+        takeover/hidden.c
     LINK sr_target sr_archive)

@@ -355,6 +355,7 @@ static const struct sr_target_kind s3_kind = {
     .list = sr_s3_list,
     .remove = sr_s3_remove,
     .list_versions = sr_s3_list_versions,
+    .list_hidden = sr_s3_list_hidden,
     .clean = sr_s3_clean,
 };
 

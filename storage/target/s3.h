@@ -135,6 +135,8 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
 int sr_s3_put_finish(struct sr_target_put *base, struct sr_target_object *ret, struct sr_err *err);
 void sr_s3_put_abort(struct sr_target_put *base);
 
+int sr_s3_list_hidden(struct sr_target *target, const char *prefix, const char *after,
+                      sr_target_each_cb each, void *arg, struct sr_err *err);
 int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                         void *arg, struct sr_err *err);
 /* Whether the server confirms that versioning was never enabled for the bucket, or that it does not

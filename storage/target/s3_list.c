@@ -20,6 +20,7 @@ struct entry {
     char id[SR_S3_TEXT_MAX]; /* of a version or an upload */
     uint64_t size;
     uint64_t when_ms;
+    bool is_noncurrent; /* a version or a delete marker that a later one has replaced */
 };
 
 struct page {
@@ -67,6 +68,8 @@ static void on_field(struct entry *entry, const char *name, const char *text)
         entry->size = strtoull(text, NULL, 10);
     } else if (strcmp(name, "LastModified") == 0 || strcmp(name, "Initiated") == 0) {
         entry->when_ms = sr_http_time(text);
+    } else if (strcmp(name, "IsLatest") == 0) {
+        entry->is_noncurrent = strcmp(text, "false") == 0;
     }
 }
 
@@ -157,6 +160,8 @@ struct listing {
     struct sr_s3 *s3;
     const struct operation *operation;
     const char *prefix; /* within the target; NULL: the entire bucket */
+    const char *after;  /* the name after which the list starts; NULL: it starts with the first */
+    bool skips_noncurrent;
     unsigned pages;
     struct page page;
 };
@@ -177,6 +182,9 @@ static bool next_page(struct listing *listing, int *status, struct sr_err *err)
     struct sr_buf query = {0};
     if (page->truncated) {
         add_parameter(&query, operation->key_marker, page->next_key);
+    } else if (listing->after != NULL) {
+        add_parameter(&query, operation->key_marker, listing->s3->prefix);
+        sr_s3_encode(&query, listing->after, false);
     }
     if (operation == &list_objects) {
         add_parameter(&query, "list-type", "2");
@@ -213,7 +221,15 @@ static const char *name_of(const struct sr_s3 *s3, const char *key)
                                                                                       : NULL;
 }
 
-/* Calls @each for the objects of @listing, filtered again in case the server ignores the prefix. */
+/* Filters the entries again, in case the server ignores the prefix or the start. */
+static bool is_selected(const struct listing *listing, const struct entry *entry, const char *name)
+{
+    return name != NULL && strncmp(name, listing->prefix, strlen(listing->prefix)) == 0 &&
+           (listing->after == NULL || strcmp(name, listing->after) > 0) &&
+           !(listing->skips_noncurrent && entry->is_noncurrent);
+}
+
+/* Calls @each for the objects of @listing. */
 static int list(struct listing *listing, sr_target_each_cb each, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
@@ -221,7 +237,7 @@ static int list(struct listing *listing, sr_target_each_cb each, void *arg, stru
         for (size_t i = 0; i < listing->page.count && status == SR_OK; i++) {
             const struct entry *entry = &listing->page.entries[i];
             const char *name = name_of(listing->s3, entry->key);
-            if (name != NULL && strncmp(name, listing->prefix, strlen(listing->prefix)) == 0) {
+            if (is_selected(listing, entry, name)) {
                 struct sr_target_object object = {.size = entry->size,
                                                   .modified_ms = entry->when_ms};
                 snprintf(object.name, sizeof(object.name), "%s", name);
@@ -266,6 +282,18 @@ int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_
                               .page.containers = {"Version"}};
     return sr_s3_is_unversioned(listing.s3) ? sr_s3_list(target, prefix, each, arg, err)
                                             : list(&listing, each, arg, err);
+}
+
+int sr_s3_list_hidden(struct sr_target *target, const char *prefix, const char *after,
+                      sr_target_each_cb each, void *arg, struct sr_err *err)
+{
+    struct listing listing = {sr_s3_of(target),
+                              &list_versions,
+                              prefix,
+                              .after = strcmp(after, prefix) != 0 ? after : NULL,
+                              .skips_noncurrent = true,
+                              .page.containers = {"DeleteMarker"}};
+    return sr_s3_is_unversioned(listing.s3) ? SR_OK : list(&listing, each, arg, err);
 }
 
 int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count, struct sr_err *err)

@@ -360,6 +360,17 @@ int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_tar
     return SR_OK;
 }
 
+int sr_target_list_hidden(struct sr_target *target, const char *prefix, const char *after,
+                          sr_target_each_cb each, void *arg, struct sr_err *err)
+{
+    if (target->kind->list_hidden == NULL) {
+        return SR_OK;
+    }
+    SR_TRY_PREFIX(target->kind->list_hidden(target, prefix, after, each, arg, err), err,
+                  "%s: list versions of %s", target->title, prefix);
+    return SR_OK;
+}
+
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err)
 {

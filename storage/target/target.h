@@ -245,6 +245,12 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err);
 
+/* As sr_target_list, but list the names that a delete marker hides, from the first that sorts after
+ * @after, which starts with @prefix. Their size is 0. A target without versions has none. Fails if
+ * the bucket may keep versions and the server does not list them. */
+int sr_target_list_hidden(struct sr_target *target, const char *prefix, const char *after,
+                          sr_target_each_cb each, void *arg, struct sr_err *err);
+
 /* Remove @name with all its versions, even if a delete marker hides it. SR_REJECTED: it is locked.
  * SR_NOT_FOUND: it does not exist. */
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err);

@@ -40,6 +40,8 @@ struct sr_target_kind {
     int (*remove)(struct sr_target *target, const char *name, struct sr_err *err);
     int (*list_versions)(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                          void *arg, struct sr_err *err); /* NULL: this kind keeps no versions */
+    int (*list_hidden)(struct sr_target *target, const char *prefix, const char *after,
+                       sr_target_each_cb each, void *arg, struct sr_err *err); /* likewise */
     int (*clean)(struct sr_target *target, const char *prefix, uint64_t before_ms,
                  uint64_t *ret_count, struct sr_err *err);
 };

@@ -22,6 +22,8 @@
 #include "storage/state/control/values.h"
 
 #define WATCH_INTERVAL_MS 500
+#define FORGED_HEARTBEATS                                                                          \
+    "If it is down, its heartbeats are forged: revoke all other write access to %s"
 
 const struct command_option takeover_options[] = {
     OPTION("--rehearsal", "create a cluster that stops no other, never writes to a target, and "
@@ -124,6 +126,8 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
         if (at == takeover->target_count) {
             takeover->targets[takeover->target_count++].settings = settings;
         }
+        takeover->targets[at].lock_mode = backup->targets[i].object_lock_mode;
+        takeover->targets[at].lock_days = backup->targets[i].object_lock_days;
         if (takeover->targets[at].keys == NULL) { /* it has not been surveyed yet */
             takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
         }
@@ -295,18 +299,33 @@ static void list_rival(struct takeover *takeover, const struct takeover_cluster 
                has_time ? sr_rfc3339_text(rival->heartbeat.time_ms, when) : "");
 }
 
+/* Any writer of a target can forge heartbeats that list keys which nobody has. So two keys of
+ * @policy, or of a later one, are always enough. */
+static bool has_two_policy_keys(const struct takeover *takeover, const struct sr_policy *policy)
+{
+    struct sr_takeover_keys listed = sr_takeover_keys_of(policy);
+    bool has_two = count_listed_keys(takeover, &listed) >= 2;
+    for (size_t i = 0; i < takeover->later_policy_count && !has_two; i++) {
+        listed = sr_takeover_keys_of(&takeover->later_policies[i]);
+        has_two = count_listed_keys(takeover, &listed) >= 2;
+    }
+    return has_two;
+}
+
 /* SR_REJECTED: it would be stopped with a single key. */
-static int list_running_cluster(struct takeover *takeover, const struct sr_heartbeat *heartbeat,
+static int list_running_cluster(struct takeover *takeover, const struct takeover_target *live,
                                 const struct takeover_parent *parent,
                                 const struct sr_policy *policy, struct sr_err *err)
 {
+    const struct sr_heartbeat *heartbeat = &live->heartbeat;
     struct sr_takeover_keys listed = accepted_keys(takeover, heartbeat->cluster_id, parent, policy);
     char detail[2 * SR_HEARTBEAT_TEXT_BYTES];
-    if (count_listed_keys(takeover, &listed) < 2) {
-        return sr_err_set(err, SR_REJECTED,
-                          "%s is running. For an exercise, use --rehearsal. To replace it, stop "
-                          "its nodes, or sign with two takeover keys (--takeover-key)",
-                          heartbeat->text);
+    if (count_listed_keys(takeover, &listed) < 2 && !has_two_policy_keys(takeover, policy)) {
+        return sr_err_set(
+            err, SR_REJECTED,
+            "%s is running. For an exercise, use --rehearsal. To replace it, stop "
+            "its nodes, or sign with two takeover keys (--takeover-key). " FORGED_HEARTBEATS,
+            heartbeat->text, takeover_target_heartbeats_url(live));
     }
     takeover->stops_running_cluster = true;
     (void)snprintf(detail, sizeof(detail),
@@ -325,7 +344,7 @@ static int list_losses(struct takeover *takeover, const struct takeover_parent *
 {
     const struct takeover_target *live = await_silence(takeover, parent->generation.store_id);
     if (live != NULL) {
-        SR_TRY(list_running_cluster(takeover, &live->heartbeat, parent, policy, err));
+        SR_TRY(list_running_cluster(takeover, live, parent, policy, err));
     }
     for (size_t i = 0; i < takeover->target_count; i++) {
         list_target_losses(takeover, &takeover->targets[i], parent);
@@ -388,9 +407,10 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
         struct sr_policy *later = has_space ? &takeover->later_policies[round] : &excess;
         if (!sr_control_later_policy(sr_buf_bytes(&takeover->control_rows), &takeover->policy_stamp,
                                      later)) {
-            return;
+            break;
         }
         if (has_space) {
+            takeover->later_policy_count++;
             add_targets(takeover, config, later, true);
         } else {
             takeover->has_missed_sources = true;
@@ -398,6 +418,7 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
                        "the backups have moved too often: there may be later targets");
         }
     }
+    takeover_list_hidden(takeover, generation, number);
 }
 
 void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
@@ -469,7 +490,8 @@ static int announce(struct takeover *takeover, struct sr_err *err)
     }
     const struct takeover_target *live = watch_targets(takeover, store_id);
     if (live != NULL && !takeover->stops_running_cluster) {
-        return sr_err_set(err, SR_REJECTED, "%s has meanwhile started", live->heartbeat.text);
+        return sr_err_set(err, SR_REJECTED, "%s has meanwhile started. " FORGED_HEARTBEATS,
+                          live->heartbeat.text, takeover_target_heartbeats_url(live));
     }
     for (size_t i = 0; i < count; i++) {
         takeover_target_check_unchanged(usable[i], store_id);

@@ -82,6 +82,7 @@ struct takeover {
     size_t target_count;
     struct takeover_clusters clusters;
     struct sr_policy later_policies[SR_LATER_POLICIES_MAX]; /* the targets borrow from them */
+    size_t later_policy_count;
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
     Strongroom__SignedGeneration *generation;
     struct sr_backup_secret *backup_secret; /* of the new cluster */
@@ -154,5 +155,17 @@ int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *
                                struct sr_err *err);
 /* Prints what the new cluster has gotten from those rows. */
 void takeover_print_merged(const struct sr_control_installed *merged);
+
+/* Iterates over the clusters whose backups have been read at @url, and returns NULL after the last.
+ * Set *@read to NULL first. */
+const struct sr_known_backups *takeover_next_known(const struct takeover *takeover, const char *url,
+                                                   const struct takeover_read **read);
+
+/* ---- takeover_hidden.c ---- */
+
+/* After step 2: adds a loss for each target where delete markers hide something later than what has
+ * been read. Raises @number to the highest hidden generation. */
+void takeover_list_hidden(struct takeover *takeover, const Strongroom__Generation *parent,
+                          uint64_t *number);
 
 #endif

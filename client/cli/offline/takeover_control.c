@@ -243,6 +243,16 @@ void takeover_read_targets(struct takeover *takeover, const struct takeover_pare
     progress_clear();
 }
 
+const struct sr_known_backups *takeover_next_known(const struct takeover *takeover, const char *url,
+                                                   const struct takeover_read **read)
+{
+    do {
+        *read = *read == NULL ? takeover->reads : (*read)->next;
+    } while (*read != NULL &&
+             (strcmp((*read)->url, url) != 0 || (*read)->fetched.known.cluster_id == 0));
+    return *read != NULL ? &(*read)->fetched.known : NULL;
+}
+
 /* ---- After the announcement ---- */
 
 static int read_later(struct takeover *takeover, struct takeover_read *read, struct sr_err *err)

@@ -122,6 +122,22 @@ void takeover_target_check_unchanged(struct takeover_target *target, uint64_t st
     }
 }
 
+/* This needs a connection of its own, because the lock may have become known after the survey. */
+static int write_announcement(const struct takeover_target *target,
+                              Strongroom__SignedGeneration *generation,
+                              const uint8_t seed[SR_SIGNING_BYTES], struct sr_err *err)
+{
+    struct sr_target_config settings = target->settings;
+    struct sr_target *connection = NULL;
+    settings.object_lock_mode = target->lock_mode;
+    SR_TRY(sr_takeover_open_target(settings, &connection, err));
+    int status = sr_announcement_write(connection, *generation->generation,
+                                       sr_lineage_with(NULL, generation), seed, NULL,
+                                       target->lock_days, err);
+    sr_target_close(connection);
+    return status;
+}
+
 static int announce(struct takeover_target *target, Strongroom__SignedGeneration *generation,
                     const uint8_t seed[SR_SIGNING_BYTES], struct sr_err *err)
 {
@@ -129,8 +145,7 @@ static int announce(struct takeover_target *target, Strongroom__SignedGeneration
     struct sr_announced announced;
     uint64_t number = own->number;
     char text[SR_GENERATION_TEXT_BYTES];
-    SR_TRY(sr_announcement_write(target->backups, *own, sr_lineage_with(NULL, generation), seed,
-                                 NULL, err));
+    SR_TRY(write_announcement(target, generation, seed, err));
     SR_TRY(sr_announcements_list(target->backups, own->store_id, &announced, err));
     /* A number that the survey would ignore must not block every takeover. */
     SR_TRY(sr_announcements_raise_number(target->backups, own->store_id, &number, err));

@@ -18,6 +18,10 @@ struct takeover_target {
     bool is_source;       /* the new cluster gets its records from here */
     bool is_read_only;    /* for a rehearsal */
     bool is_in_policy;    /* the parent's, or a later one */
+    /* For the announcement, from the latest policy that names the target. The settings may lack
+     * them, because they can come from the command line. */
+    enum sr_target_lock lock_mode;
+    unsigned lock_days;
 
     struct sr_err err; /* status SR_OK: the target is usable */
     bool is_readable;  /* it can be, even if it accepts no writes */
@@ -35,6 +39,11 @@ struct takeover_target {
 static inline bool takeover_target_is_usable(const struct takeover_target *target)
 {
     return target->err.status == SR_OK;
+}
+
+static inline const char *takeover_target_heartbeats_url(const struct takeover_target *target)
+{
+    return target->keys_url != NULL ? target->keys_url : target->settings.url;
 }
 
 /* Whether the survey has found nothing of this store at a target that the old cluster used. */

@@ -182,9 +182,9 @@ static int announce(struct sr_announcer *announcer, const Strongroom__Generation
     /* The catalog is read after the secret, so it lists the key that the secret replaced. */
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
-    SR_TRY(sr_announcement_write(announcer->backups, *own,
-                                 sr_lineage_with(membership->lineage, membership->restored),
-                                 secret->signing_seed, catalog, err));
+    SR_TRY(sr_announcement_write(
+        announcer->backups, *own, sr_lineage_with(membership->lineage, membership->restored),
+        secret->signing_seed, catalog, announcer->config->object_lock_days, err));
     sr_log(SR_LOG_INFO, "backup", "announced the generation", "target=%s generation=\"%s\"",
            announcer->config->name, sr_generation_text(own, text));
     return SR_OK;

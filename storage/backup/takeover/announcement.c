@@ -10,6 +10,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/clock.h"
+#include "base/duration.h"
 #include "proto/lineage.h"
 #include "proto/message.h"
 #include "storage/backup/signers.h"
@@ -106,6 +108,27 @@ int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, u
                                   struct sr_err *err)
 {
     return list_names(target, store_id, raise_number, number, err);
+}
+
+static int raise_generation(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    Strongroom__Generation *highest = arg;
+    Strongroom__Generation generation;
+    (void)err;
+    if (parse_name(object->name, &generation) && sr_generation_is_higher(&generation, highest) &&
+        generation.number - highest->number <= NUMBER_GAP_MAX) {
+        *highest = generation;
+    }
+    return SR_OK;
+}
+
+int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Generation *highest,
+                                     struct sr_err *err)
+{
+    char prefix[SR_TARGET_NAME_MAX];
+    (void)snprintf(prefix, sizeof(prefix), SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-",
+                   highest->store_id);
+    return sr_target_list_hidden(target, prefix, prefix, raise_generation, highest, err);
 }
 
 /* ---- Reading ---- */
@@ -246,7 +269,8 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
 
 int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
                           Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
-                          const Strongroom__BackupCatalog *catalog, struct sr_err *err)
+                          const Strongroom__BackupCatalog *catalog, unsigned lock_days,
+                          struct sr_err *err)
 {
     struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
     Strongroom__Announcement body = STRONGROOM__ANNOUNCEMENT__INIT;
@@ -264,7 +288,9 @@ int sr_announcement_write(struct sr_target *target, Strongroom__Generation gener
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
     SR_TRY(sr_signed_pack(LABEL, seed, sr_message_append(&payload, &body.base), &file, err));
-    int status =
-        sr_target_put_bytes(target, name_of(&generation, name), file.data, file.size, NULL, err);
+    struct sr_target_put_options options = {
+        .retain_until_ms = lock_days != 0 ? sr_clock_wall_ms() + lock_days * SR_DAY_MS : 0};
+    int status = sr_target_put_bytes(target, name_of(&generation, name), file.data, file.size,
+                                     &options, err);
     return status == SR_EXISTS ? SR_OK : status; /* another member was first */
 }

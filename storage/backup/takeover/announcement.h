@@ -50,6 +50,11 @@ bool sr_announced_may_omit_higher(const struct sr_announced *announced,
 int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, uint64_t *number,
                                   struct sr_err *err);
 
+/* Raises @highest, a generation, to the highest of its store whose announcement is behind a delete
+ * marker. Numbers are ignored as above. Fails as sr_target_list_hidden. */
+int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Generation *highest,
+                                     struct sr_err *err);
+
 /* Downloads the announcement of @generation. Close @ret on success. SR_CORRUPT: it is malformed, or
  * announces another generation. Other errors are the target's. */
 int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
@@ -64,10 +69,11 @@ void sr_announcement_close(struct sr_announcement *announcement);
 
 /* Announces @generation, unless that has been done. @lineage has the operator's signature of it.
  * The object is signed with @seed, and lists the keys that precede that one in @catalog, which may
- * be NULL. SR_CRYPTO, or the target's error. */
+ * be NULL. It is locked for @lock_days, unless that is 0. SR_CRYPTO, or the target's error. */
 int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
                           Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
-                          const Strongroom__BackupCatalog *catalog, struct sr_err *err);
+                          const Strongroom__BackupCatalog *catalog, unsigned lock_days,
+                          struct sr_err *err);
 
 /* Whether @announcement is signed by @key, or by a later key of the same key rotation chain. */
 bool sr_announcement_descends_from(const struct sr_announcement *announcement,

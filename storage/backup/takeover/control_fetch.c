@@ -115,17 +115,18 @@ static void describe_names(const struct sr_plan *plan, uint64_t cluster_id,
                            struct sr_fetched_backups *ret)
 {
     const struct sr_plan_cluster *names = find_cluster(plan, cluster_id);
-    *ret = (struct sr_fetched_backups){.cluster_id = cluster_id};
+    *ret = (struct sr_fetched_backups){.cluster_id = cluster_id, .known.cluster_id = cluster_id};
     if (names != NULL) {
         ret->last_full = names->last_full;
         ret->last_incremental = names->last_incremental;
     }
 }
 
-/* Adds the digest of the one of @list with the highest sequence. A backup without a revision of its
- * own may lack the commit time, which another one of that revision then has. */
-static void describe_newest(struct sr_manifest *const *list, size_t count,
-                            struct sr_fetched_backups *fetched)
+/* Adds the digest of the one of @list with the highest sequence, and returns that sequence, or 0. A
+ * backup without a revision of its own may lack the commit time, which another one of that revision
+ * then has. */
+static uint64_t describe_newest(struct sr_manifest *const *list, size_t count,
+                                struct sr_fetched_backups *fetched)
 {
     const struct sr_manifest *newest = NULL;
     for (size_t i = 0; i < count; i++) {
@@ -138,6 +139,7 @@ static void describe_newest(struct sr_manifest *const *list, size_t count,
     if (newest != NULL) {
         memcpy(fetched->digests[fetched->digest_count++], newest->sha256, SR_SHA256_BYTES);
     }
+    return newest != NULL ? newest->body->sequence : 0;
 }
 
 void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups *ret)
@@ -146,8 +148,9 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     ret->index = plan->newest->body->index;
     ret->revision = plan->newest->body->until_revision;
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
-    describe_newest(plan->full, plan->full_count, ret);
-    describe_newest(plan->incrementals, plan->incremental_count, ret);
+    ret->known.revision = ret->revision;
+    ret->known.last_full = describe_newest(plan->full, plan->full_count, ret);
+    ret->known.last_incremental = describe_newest(plan->incrementals, plan->incremental_count, ret);
 }
 
 void sr_inherited_add_fetched(struct sr_inherited *inherited,

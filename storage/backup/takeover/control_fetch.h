@@ -12,6 +12,7 @@
 #define SR_STORAGE_BACKUP_TAKEOVER_CONTROL_FETCH_H
 
 #include "storage/backup/restore/plan.h"
+#include "storage/backup/takeover/hidden.h"
 #include "storage/state/backup/remainder.h"
 
 /* As sr_target_open, but without a rate limit, and with short timeouts: an operator is waiting, and
@@ -42,6 +43,7 @@ struct sr_fetched_backups {
     /* The highest sequence of each kind, as the names show it; 0: there is none. */
     uint64_t last_full;
     uint64_t last_incremental;
+    struct sr_known_backups known; /* the same, as the verified manifests show it */
     /* The rest is zero unless the caller now has all of their rows. The digests are those that a
      * survey finds as SupersededBackups.newest. */
     uint8_t digests[SR_NEWEST_BACKUPS_MAX][SR_SHA256_BYTES];

@@ -12,6 +12,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness.admin import metric
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, UNREACHABLE_TARGET, accept_losses, losses
@@ -191,11 +192,13 @@ def test_a_key_that_the_policy_does_not_list_stops_nothing(site):
 
 def test_a_forged_announcement_raises_an_alert_and_stops_nothing(site):
     site.run()
+    assert metric(site.first, "takeover_unverified") == 0
     [genuine] = (site.target / "generations").iterdir()
     store = genuine.name.split("-")[0]
     shutil.copy(genuine, genuine.with_name(f"{store}-{2:016x}-{0:016x}-{7:016x}"))
     genuine.with_name(f"{store}-{2 ** 52:016x}-{0:016x}-{8:016x}").write_text("not an announcement")
     wait_ignored(site.cluster)
+    assert metric(site.first, "takeover_unverified") == 1
     site.cluster.put("bed/7", "taken")
     site.back_up(site.cluster)
     site.first.kill()

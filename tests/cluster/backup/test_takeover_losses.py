@@ -2,11 +2,13 @@
 """Tests that a restore lists everything that it would lose or stop, and needs consent to exactly that
 (docs/operations/takeovers.md)."""
 
+import itertools
 import os
 import pty
 import re
 import shutil
 import subprocess
+import threading
 
 import pytest
 
@@ -53,6 +55,33 @@ def test_one_key_cannot_replace_a_running_cluster(site):
     site.back_up(site.cluster)
     assert accept_losses(site.restore_on(spare, "--takeover-key", second_key), "is running").returncode == 0
     assert site.first.wait_exit() == EXIT_SUPERSEDED
+
+
+def test_forged_heartbeats_do_not_block_two_keys_of_the_policy(site):
+    second_key, second = list_second_key(site), site.add_target("second")
+    site.run()
+    site.first.kill()
+    last, stopping = max(second.glob("heartbeats/*")), threading.Event()
+    # The message Heartbeat, with a time in the year 2248, a timeout of 5 s, and a takeover key that nobody has.
+    forged = b"\x18\x80\x80\x80\x80\x80\x80\x02" + b"\x20\x88\x27" + b"\x3a\x20" + b"k" * 32
+
+    def forge():
+        for count in itertools.count(int(last.name[-16:], 16) + 1):
+            (second / "next").write_bytes(forged)
+            (second / "next").rename(last.with_name(f"{last.name[:-16]}{count:016x}"))
+            if stopping.wait(0.5):
+                return
+
+    forger = threading.Thread(target=forge)
+    forger.start()
+    try:
+        spare = site.spare()
+        rejected = site.restore_on(spare)
+        assert rejected.returncode == 1 and f"revoke all other write access to file://{second}" in rejected.stderr
+        assert accept_losses(site.restore_on(spare, "--takeover-key", second_key), "is running", "no takeover key").returncode == 0
+    finally:
+        stopping.set()
+        forger.join()
 
 
 @restores_while_running

@@ -8,11 +8,13 @@ offline witness   test_witnesses.py::test_a_command_names_the_target_that_lacks_
                   test_witnesses.py::test_a_target_keeps_an_erased_key_until_the_other_has_the_erasure
                   test_takeover_losses.py::test_a_target_that_was_unreachable_gets_the_announcement_later
 locked bucket     tests/backup/test_subject_keys.py::test_locked_backups_stay_and_the_key_goes
+                  tests/backup/test_locked_takeover.py
                   test_restore_losses.py::test_stale_keys_do_not_revive_an_erased_subject
 administrator     ../policy/test_policy.py::test_one_stolen_certificate_weakens_nothing_and_fires_an_alert
                   tests/unit/storage/backup/restore/test_signer.c::test_digests_replace_a_broken_rotation_chain
 write access      test_takeover.py::test_a_forged_announcement_raises_an_alert_and_stops_nothing
                   test_takeover.py::test_with_too_many_announcements_nothing_is_witnessed_and_a_takeover_lists_a_loss
+                  test_takeover_losses.py::test_forged_heartbeats_do_not_block_two_keys_of_the_policy
                   test_takeover_merge.py::test_the_backups_of_an_unrelated_cluster_add_no_user
 stolen key        test_takeover.py::test_a_key_that_the_policy_does_not_list_stops_nothing
                   test_takeover_losses.py::test_one_key_cannot_replace_a_running_cluster

@@ -35,6 +35,7 @@ CASES = {
     "AuditDisabled": (5, "audit_enabled", "1 0", "0", {}),
     "ReplicasDiverged:state": (3, "consistency_check_inconclusive_total", "0 1", "1", {}),
     "AttackSuspected:logins": (3, "logins_failed_total", "0 30", "0+1", {}),
+    "AttackSuspected:takeover": (1, "takeover_unverified", "1", "0", {}),
     "BackupLate:full": (7, 'backup_last_success_timestamp_seconds,type="full"', "-37000", "-18000", {}),
     "BackupLate:first": (32, 'backup_last_success_timestamp_seconds,type="full"', "0", "1", {}),
     "BackupLate:incremental": (7, "backup_lag_seconds", "301", "20", {}),

@@ -79,7 +79,7 @@ static void announce_promotion(struct world *signer, uint64_t from)
     lineage.n_promotions = 1;
     fixture_ok(sr_store_backup_secret(signer->fixture.store, &secret, &failure), &failure);
     fixture_ok(sr_announcement_write(target, sr_generation_of_promotion(&promotion), lineage,
-                                     secret->signing_seed, catalog, &failure),
+                                     secret->signing_seed, catalog, 0, &failure),
                &failure);
 }
 

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests takeovers from a bucket with object lock, in which an attacker with the cluster's credentials has deleted objects."""
+
+import contextlib
+import shutil
+
+import pytest
+
+from harness import failover
+from harness.backup.access import back_up_changes, run, users
+from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
+from harness.backup.fleet import Fleet
+from harness.backup.proxy import Faults, error
+from harness.backup.site import Site
+from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, digest_of
+from harness.backup.witnesses import unwitnessed
+from harness.cluster import wait_for
+
+HIDDEN = "behind delete markers"
+
+
+class Bucket:
+    def __init__(self, target):
+        self.client, self.name = target.ceph.client(), target.bucket
+
+    def keys(self, part):
+        return {key for key in self.client.keys(self.name) if part in key}
+
+    def hide(self, keys):
+        """Returns the version of each delete marker."""
+        assert keys
+        return {key: self.client.call("DELETE", f"/{self.name}/{key}").headers["x-amz-version-id"] for key in keys}
+
+    def destroy(self, key, version):
+        return self.client.call("DELETE", f"/{self.name}/{key}", {"versionId": version}).status == 204
+
+    def is_locked(self, key):
+        return not self.destroy(key, self.client.call("GET", f"/{self.name}/{key}").headers["x-amz-version-id"])
+
+
+@pytest.fixture
+def bucket(locked):
+    return Bucket(locked)
+
+
+@pytest.fixture
+def fleet(locked, bucket, tmp_path):
+    made = Fleet(locked, tmp_path, claim_timeout="1s")
+    del made.cluster.nodes[1:]
+    made.cluster.nodes[0].backup["targets"][0].update(object_lock_mode="compliance", object_lock_days=1)
+    made.cluster.nodes[0].write_config()
+    try:
+        made.start()
+        wait_for(lambda: bucket.keys("generations/"), "the announcement")
+        yield made
+    finally:
+        made.cluster.close()
+
+
+def restore(fleet, *options):
+    return fleet.cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
+                                    "--config", fleet.cluster.nodes[0].config_path, *options, check=False)
+
+
+def test_announcements_are_locked_and_a_hidden_one_is_a_loss(fleet, bucket):
+    [node] = fleet.cluster.nodes
+    fleet.destroy()
+    for key in "object_lock_mode", "object_lock_days":  # only the policy in the backups has the lock
+        del node.backup["targets"][0][key]
+    node.write_config()
+    assert restore(fleet).returncode == 0
+    of_node, of_restore = sorted(bucket.keys("generations/"))
+    assert bucket.is_locked(of_node) and bucket.is_locked(of_restore)
+
+    shutil.rmtree(node.data_dir)
+    bucket.hide([of_restore])
+    done = accept_losses(restore(fleet), HIDDEN)
+    assert done.returncode == 0 and "generation 200" in done.stdout, done.stdout + done.stderr
+
+
+def test_hidden_backups_are_a_loss_only_if_they_are_later(fleet, bucket):
+    cluster = fleet.cluster
+    run(cluster, "user add leaver --no-password")
+    expired = bucket.keys(".srm")
+    run(cluster, "put bed/7 free", "backup create", "user add stayer --no-password")
+    earlier = bucket.keys(".sr")
+    run(cluster, "user delete leaver")  # adds no revision
+    fleet.destroy()
+    markers = bucket.hide(bucket.keys(".sr") - earlier)
+    bucket.hide(expired | {key.replace(".srm", ".sra") for key in expired})  # as a lifecycle rule does
+    rejected = restore(fleet)
+    assert digest_of(rejected, HIDDEN) and "remove the markers" in rejected.stdout
+
+    assert all(bucket.destroy(*marker) for marker in markers.items())
+    done = restore(fleet)
+    assert done.returncode == 0, done.stdout + done.stderr
+    cluster.start()
+    assert users(cluster) == ["stayer"]
+
+
+def test_credentials_that_may_not_list_versions_cause_only_a_warning(fleet, locked):
+    fleet.destroy()
+    with Faults(locked.ceph, lambda request: error(403, "AccessDenied") if "versions=" in request.query else None) as proxy:
+        done = restore(fleet, "--endpoint", proxy.endpoint)
+    assert done.returncode == 0 and "cannot check whether delete markers" in done.stderr, done.stdout + done.stderr
+
+
+def test_a_promotion_lists_hidden_backups_as_a_loss(locked, bucket, tmp_path):
+    credentials = tmp_path / "s3-credentials"
+    credentials.touch(0o600)
+    credentials.write_text(f"[default]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}\n")
+    with contextlib.closing(Site(tmp_path, standbys=1)) as site:
+        cluster, (voter, standby) = site.cluster, site.nodes
+        for node in voter, standby:
+            node.backup["targets"] = [{"name": "far", "url": locked.url, "endpoint": locked.ceph.endpoint, "region": REGION,
+                                       "ca_file": locked.ceph.ca, "credentials_file": credentials}]
+            node.write_config()
+        cluster.start()
+        run(cluster, "user add leaver --no-password")
+        assert standby.stop() == 0
+        earlier = bucket.keys(".sr")
+        cluster.nodes = [voter]
+        try:
+            unwitnessed(cluster, "user delete leaver")
+            back_up_changes(cluster)
+        finally:
+            voter.kill()
+            cluster.nodes = [standby]
+        markers = bucket.hide(bucket.keys(".sr") - earlier)
+        standby.start()
+        failover.wait_leaderless([standby])
+        wait_for(lambda: not failover.promote(cluster, "--dry-run")["obstacle"], "the last heartbeat to time out")
+        rejected = cluster.strongroom("cluster", "promote", client="failover", check=False)
+        assert digest_of(rejected, UNREADABLE_BACKUPS) and "behind a delete marker" in rejected.stdout
+
+        assert all(bucket.destroy(*marker) for marker in markers.items())
+        failover.promote(cluster)
+        assert users(cluster) == []
