@@ -129,7 +129,8 @@ def test_a_promotion_lists_hidden_backups_as_a_loss(locked, bucket, tmp_path):
         markers = bucket.hide(bucket.keys(".sr") - earlier)
         standby.start()
         failover.wait_leaderless([standby])
-        wait_for(lambda: not failover.promote(cluster, "--dry-run")["obstacle"], "the last heartbeat to time out")
+        wait_for(lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
+                 "the last heartbeat to time out")
         rejected = cluster.strongroom("cluster", "promote", client="failover", check=False)
         assert digest_of(rejected, UNREADABLE_BACKUPS) and "behind a delete marker" in rejected.stdout
 

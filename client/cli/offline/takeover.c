@@ -299,7 +299,7 @@ static void list_rival(struct takeover *takeover, const struct takeover_cluster 
                has_time ? sr_rfc3339_text(rival->heartbeat.time_ms, when) : "");
 }
 
-/* Any writer of a target can forge heartbeats that list keys which nobody has. So two keys of
+/* Any writer of a target can forge heartbeats that list keys of its own choice. So two keys of
  * @policy, or of a later one, are always enough. */
 static bool has_two_policy_keys(const struct takeover *takeover, const struct sr_policy *policy)
 {

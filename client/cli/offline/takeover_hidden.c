@@ -6,11 +6,14 @@
 #include "client/cli/util/output.h"
 #include "storage/backup/takeover/hidden.h"
 
-static int find_backup(const struct takeover *takeover, const struct takeover_target *target,
-                       struct sr_err *err)
+/* SR_EXISTS: something later is hidden. */
+static int find_hidden(const struct takeover *takeover, const struct takeover_target *target,
+                       const Strongroom__Generation *parent, uint64_t *number, struct sr_err *err)
 {
     const struct sr_known_backups *known = NULL;
     const struct takeover_read *read = NULL;
+    /* With a lower number, the new cluster would stop when the hidden one is announced again. */
+    SR_TRY(sr_hidden_find_announcement(target->backups, parent, number, err));
     while ((known = takeover_next_known(takeover, target->settings.url, &read)) != NULL) {
         SR_TRY(sr_hidden_find_backup(target->backups, known, err));
     }
@@ -22,12 +25,7 @@ static void list_at_target(struct takeover *takeover, const struct takeover_targ
 {
     const char *url = target->settings.url;
     struct sr_err err = {0};
-    /* With a lower number, the new cluster would stop when the hidden one announces itself again.
-     */
-    int status = sr_hidden_find_announcement(target->backups, parent, number, &err);
-    if (status == SR_OK) {
-        status = find_backup(takeover, target, &err);
-    }
+    int status = find_hidden(takeover, target, parent, number, &err);
     if (sr_hidden_is_unsupported(status)) {
         output_warning("cannot check whether delete markers hide later backups: %s", err.text);
     } else if (status == SR_EXISTS) {

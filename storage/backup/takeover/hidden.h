@@ -17,7 +17,7 @@
 #include "storage/target/target.h"
 
 /* The newest backups of a cluster at a target that the caller knows to be genuine. The names at the
- * target cannot stand in for this, because whoever hides a backup can also store a higher name. */
+ * target cannot stand in for this, because an attacker can also store a higher name. */
 struct sr_known_backups {
     uint64_t cluster_id;
     uint64_t last_full; /* the highest sequence of each kind; 0: there is none */

@@ -62,7 +62,7 @@ def test_forged_heartbeats_do_not_block_two_keys_of_the_policy(site):
     site.run()
     site.first.kill()
     last, stopping = max(second.glob("heartbeats/*")), threading.Event()
-    # The message Heartbeat, with a time in the year 2248, a timeout of 5 s, and a takeover key that nobody has.
+    # The message Heartbeat, with a time in the year 2248, a timeout of 5 s, and a takeover key that no operator has.
     forged = b"\x18\x80\x80\x80\x80\x80\x80\x02" + b"\x20\x88\x27" + b"\x3a\x20" + b"k" * 32
 
     def forge():

@@ -250,7 +250,8 @@ static inline void world_announce(struct world *world)
     fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
     fixture_ok(sr_target_open(&(struct sr_target_config){.url = world->url}, &target, &err), &err);
     fixture_ok(sr_announcement_write(target, sr_generation_first(FIXTURE_CLUSTER),
-                                     sr_lineage_with(NULL, NULL), secret->signing_seed, NULL, &err),
+                                     sr_lineage_with(NULL, NULL), secret->signing_seed, NULL, 0,
+                                     &err),
                &err);
     sr_target_close(target);
 }
