@@ -280,6 +280,7 @@ static bool add_source(struct recover *recover, char *text)
 static int run_recover(struct command_context *ctx)
 {
     static struct recover recover; /* too large for the stack */
+    recover = (struct recover){.ctx = ctx};
     char *text = NULL;
     while ((text = option_at(ctx, "--from-dir", recover.source_count)) != NULL) {
         if (!add_source(&recover, text)) {
@@ -290,7 +291,6 @@ static int run_recover(struct command_context *ctx)
     recover.config = command_config(ctx);
     recover.report_only = option_is_set(ctx, "--report");
     recover.rehearsal_ms = option_is_set(ctx, "--rehearsal") ? sr_clock_wall_ms() : 0;
-    recover.ctx = ctx;
     return recover_cluster(&recover) == SR_OK
                ? EXIT_DONE
                : output_failure(ctx->command, EXIT_FAILED,
