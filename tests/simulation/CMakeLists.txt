@@ -1,3 +1,5 @@
+strongroom_library(coroutine SOURCES coroutine.c LINK sr_base)
+
 add_subdirectory(core)
 add_subdirectory(years)
 
@@ -13,7 +15,7 @@ add_library(simulation STATIC
     backup/backup.c backup/erasures.c backup/restores.c backup/target.c
     workload/blobs.c workload/clients.c workload/clients_read.c workload/indexes.c workload/leases.c workload/locks.c workload/request.c
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
-target_link_libraries(simulation PUBLIC sr_api sr_backup_manager sr_controller sr_config sr_consensus_core sr_archive
+target_link_libraries(simulation PUBLIC coroutine sr_api sr_backup_manager sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)
 strongroom_use_precompiled(simulation)
 # The simulator replaces these functions (tests/wrap.h).

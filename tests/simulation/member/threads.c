@@ -1,40 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements coroutines with ucontext, and replaces the product's blocking calls.
+ * Schedules a member's coroutines, and replaces the product's blocking calls.
  */
 #include "tests/simulation/member/threads.h"
 
 #include <errno.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
-#include <ucontext.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "tests/simulation/coroutine.h"
 #include "tests/simulation/world.h"
 #include "tests/wrap.h"
 
-#ifdef __SANITIZE_ADDRESS__
-#include <sanitizer/asan_interface.h>
-#define BEGIN_SWITCH __sanitizer_start_switch_fiber
-#define END_SWITCH   __sanitizer_finish_switch_fiber
-#else
-#define ASAN_UNPOISON_MEMORY_REGION(address, size) ((void)(address))
-#define BEGIN_SWITCH(saved, stack, size)           ((void)(saved))
-#define END_SWITCH(saved, stack, size)             ((void)(saved))
-#endif
-
-#define STACK_BYTES ((size_t)1024 * 1024)
-#define POLL_NS     (50 * WORLD_MS)
+#define POLL_NS (50 * WORLD_MS)
 
 struct thread {
-    ucontext_t context;
-    ucontext_t caller;
-    void *stack;
-    const void *caller_stack;
-    size_t caller_stack_bytes;
-    void *(*run)(void *arg);
-    void *arg;
+    struct coroutine *coroutine;
     uint64_t wake_ns;           /* WORLD_NEVER: it has returned */
     uint64_t skipped_ns;        /* of sleep, since its member died */
     struct sr_mailbox *mailbox; /* a message there also wakes it */
@@ -60,31 +42,14 @@ uint64_t threads_clock_ns(void)
 
 /* ---- Switching ---- */
 
-static void suspend(struct thread *thread)
-{
-    void *saved = NULL;
-    BEGIN_SWITCH(thread->wake_ns == WORLD_NEVER ? NULL : &saved, thread->caller_stack,
-                 thread->caller_stack_bytes);
-    sr_check(swapcontext(&thread->context, &thread->caller) == 0);
-    END_SWITCH(saved, &thread->caller_stack, &thread->caller_stack_bytes);
-}
-
 static void resume(struct thread *thread)
 {
-    void *saved = NULL;
     current = thread;
-    BEGIN_SWITCH(&saved, thread->stack, STACK_BYTES);
-    sr_check(swapcontext(&thread->caller, &thread->context) == 0);
-    END_SWITCH(saved, NULL, NULL);
+    coroutine_resume(thread->coroutine);
     current = NULL;
-}
-
-static void run_current(void)
-{
-    END_SWITCH(NULL, &current->caller_stack, &current->caller_stack_bytes);
-    (void)current->run(current->arg);
-    current->wake_ns = WORLD_NEVER;
-    suspend(current);
+    if (coroutine_has_returned(thread->coroutine)) {
+        thread->wake_ns = WORLD_NEVER;
+    }
 }
 
 void threads_sleep(uint64_t ns)
@@ -92,7 +57,7 @@ void threads_sleep(uint64_t ns)
     if (current != NULL) {
         current->wake_ns = current_member->world->now_ns + ns + 1;
         current->skipped_ns += current_member->alive ? 0 : ns;
-        suspend(current);
+        coroutine_suspend();
     }
 }
 
@@ -116,22 +81,13 @@ void threads_close(struct member *member)
 {
     while (member->threads.count > 0) {
         struct thread *thread = member->threads.list[--member->threads.count];
-        ASAN_UNPOISON_MEMORY_REGION(thread->stack, STACK_BYTES); /* its last frames never return */
-        sr_check(thread->wake_ns == WORLD_NEVER && munmap(thread->stack, STACK_BYTES) == 0);
+        sr_check(thread->wake_ns == WORLD_NEVER);
+        coroutine_free(thread->coroutine);
         sr_free(thread);
     }
 }
 
 /* ---- Replacements ---- */
-
-static void init_context(struct thread *thread)
-{
-    thread->stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
-                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-    sr_check(thread->stack != MAP_FAILED && getcontext(&thread->context) == 0);
-    thread->context.uc_stack = (stack_t){.ss_sp = thread->stack, .ss_size = STACK_BYTES};
-    makecontext(&thread->context, run_current, 0);
-}
 
 /* Helper threads, as for a snapshot, fail to start. The product then does their work itself. */
 WRAP(int, pthread_create,
@@ -144,9 +100,7 @@ WRAP(int, pthread_create,
     struct threads *threads = &current_member->threads;
     struct thread *thread = sr_zalloc(sizeof(*thread));
     sr_check(threads->count < THREADS_MAX);
-    thread->run = run;
-    thread->arg = arg;
-    init_context(thread);
+    thread->coroutine = coroutine_new(run, arg);
     *ret = (pthread_t)threads->count;
     threads->list[threads->count++] = thread;
     return 0;
