@@ -194,16 +194,18 @@ static const struct takeover_target *await_silence(struct takeover *takeover, ui
 
 /* ---- The plan ---- */
 
-static void list_later_backups(struct takeover *takeover, const struct takeover_target *target)
+static void list_later_backups(struct takeover *takeover, const struct takeover_target *target,
+                               const struct takeover_parent *parent)
 {
     const char *url = target->settings.url;
     char detail[96];
-    if (!takeover->stops_running_cluster) {
+    if (takeover->running_cluster_id == 0) {
         losses_add(&takeover->losses, "to keep them, restore from that target",
                    "%s has later backups, up to revision %" PRId64
                    ": their writes are not included",
                    url, target->newest_revision);
-    } else if (!takeover->targets[0].is_source || !takeover->targets[0].is_live) {
+    } else if (takeover->running_cluster_id != parent->generation.cluster_id ||
+               !takeover->targets[0].is_source || !takeover->targets[0].is_live) {
         /* The revision advances, so the digest cannot cover it. At a source that the cluster uses
          * too, even the loss would come and go. The loss of the running cluster covers that case.
          */
@@ -245,7 +247,7 @@ static void list_target_losses(struct takeover *takeover, const struct takeover_
                    "%s cannot show whether a cluster is running: its heartbeats are paused", url);
     }
     if (target->newest_revision > parent->revision) {
-        list_later_backups(takeover, target);
+        list_later_backups(takeover, target, parent);
     }
 }
 
@@ -288,7 +290,7 @@ static void list_rival(struct takeover *takeover, const struct takeover_cluster 
     char text[SR_GENERATION_TEXT_BYTES];
     char when[SR_RFC3339_CHARS];
     char detail[96];
-    bool has_time = rival->heartbeat.time_ms != 0 && !takeover->stops_running_cluster;
+    bool has_time = rival->heartbeat.time_ms != 0 && takeover->running_cluster_id == 0;
     (void)snprintf(detail, sizeof(detail),
                    "to keep them, use its disks, or its backups with --cluster %016" PRIx64,
                    rival->generation.cluster_id);
@@ -327,7 +329,7 @@ static int list_running_cluster(struct takeover *takeover, const struct takeover
             "its nodes, or sign with two takeover keys (--takeover-key). " FORGED_HEARTBEATS,
             heartbeat->text, takeover_target_heartbeats_url(live));
     }
-    takeover->stops_running_cluster = true;
+    takeover->running_cluster_id = heartbeat->cluster_id;
     (void)snprintf(detail, sizeof(detail),
                    "%s has backed up revision %" PRId64 "; the source ends at %" PRId64,
                    heartbeat->text, heartbeat->backed_up_revision, parent->revision);
@@ -489,7 +491,7 @@ static int announce(struct takeover *takeover, struct sr_err *err)
         count += takeover_target_is_usable(usable[count]);
     }
     const struct takeover_target *live = watch_targets(takeover, store_id);
-    if (live != NULL && !takeover->stops_running_cluster) {
+    if (live != NULL && takeover->running_cluster_id == 0) {
         return sr_err_set(err, SR_REJECTED, "%s has meanwhile started. " FORGED_HEARTBEATS,
                           live->heartbeat.text, takeover_target_heartbeats_url(live));
     }

@@ -88,7 +88,7 @@ struct takeover {
     struct sr_backup_secret *backup_secret; /* of the new cluster */
     uint64_t abandoned_clusters[SR_ABANDONED_CLUSTERS_MAX];
     size_t abandoned_count;
-    bool stops_running_cluster; /* and the operator has accepted that */
+    uint64_t running_cluster_id; /* that it stops, as the operator has accepted; 0: none */
 };
 
 /* Reads --distrust, and the files of --takeover-key. @recovery_key, which may be NULL and is

@@ -270,7 +270,7 @@ static int read_later(struct takeover *takeover, struct takeover_read *read, str
     fetch(takeover, read, &takeover->later_rows);
     /* The loss of a running cluster covers its later writes. Any other was thought to be down. */
     if (read->fetched.revision > before.revision && before.digest_count > 0 &&
-        !takeover->stops_running_cluster) {
+        read->source.cluster_id != takeover->running_cluster_id) {
         return sr_err_set(err, SR_REJECTED, "%s has meanwhile received later writes", read->url);
     }
     return SR_OK;
