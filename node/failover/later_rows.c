@@ -70,6 +70,12 @@ static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_
                  " has none of the backups of this cluster, although its policy names it",
                  "check its mount, or its endpoint");
         break;
+    case SR_READER_SUPERSEDED:
+        add_loss(later, url,
+                 " announces a later restore or recovery: its changes of " MISSING
+                 " are not included, and it stops the promoted cluster",
+                 "keep that cluster, or restore from its backups");
+        break;
     case SR_READER_INCOMPLETE:
         add_loss(later, url,
                  " has later backups that cannot be read: their changes of " MISSING
@@ -195,8 +201,6 @@ static struct sr_control_stamp find_position(struct search *search)
     Strongroom__Generation generation =
         sr_generation_of(membership, membership->lineage, options->dir->cluster_id);
     standby->generation = generation;
-    standby->store_id = generation.store_id;
-    standby->cluster_id = generation.cluster_id;
     standby->committed_index = options->committed_index;
     standby->applied_index = sr_store_applied_index(options->store);
     for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {

@@ -31,7 +31,7 @@ static const Strongroom__BackupChain *chain_of(const struct sr_target_reader *re
 static uint64_t prefix_id_of(const struct sr_target_reader *reader)
 {
     uint64_t id = chain_of(reader, SR_ARCHIVE_FULL)->prefix_id;
-    return id != 0 ? id : reader->standby->cluster_id;
+    return id != 0 ? id : reader->standby->generation.cluster_id;
 }
 
 /* For a target without a full backup. If the catalog has none either, the target may just be new,
@@ -41,8 +41,8 @@ static int check_empty(struct sr_target_reader *reader, struct sr_err *err)
 {
     struct sr_announced announced = {0};
     if (chain_of(reader, SR_ARCHIVE_FULL)->last_sequence == 0) {
-        SR_TRY(sr_announcements_list(reader->connections[0], reader->standby->store_id, &announced,
-                                     err));
+        SR_TRY(sr_announcements_list(reader->connections[0], reader->standby->generation.store_id,
+                                     &announced, err));
     }
     reader->result = announced.count > 0 ? SR_READER_COMPLETE : SR_READER_EMPTY;
     return SR_OK;
@@ -70,6 +70,32 @@ static void fetch(struct sr_target_reader *reader, uint64_t cluster_id, uint64_t
         reader->result = SR_READER_INCOMPLETE;
         reader->err = err;
     }
+}
+
+/* A running standby stops when it reads such an announcement. But it may just have returned, or
+ * have crashed after the decision, and the restore would then stop the promoted cluster. */
+static void check_successors(struct sr_target_reader *reader)
+{
+    const Strongroom__Generation *own = &reader->standby->generation;
+    struct sr_announced announced;
+    int status =
+        sr_announcements_list(reader->connections[0], own->store_id, &announced, &reader->err);
+    for (size_t i = 0; status == SR_OK && i < announced.count; i++) {
+        SR_AUTO(sr_announcement_close) struct sr_announcement announcement = {0};
+        if (!sr_generation_is_higher(&announced.list[i], own)) {
+            continue;
+        }
+        status = sr_announcement_read(reader->connections[0], &announced.list[i], &announcement,
+                                      &reader->err);
+        const Strongroom__SignedGeneration *restored =
+            status == SR_OK ? announcement.body->lineage->restored : NULL;
+        if (restored != NULL && sr_generation_is_higher(restored->generation, own)) {
+            reader->result = SR_READER_SUPERSEDED;
+            return;
+        }
+        status = status == SR_CORRUPT ? SR_OK : status; /* that stops no cluster either */
+    }
+    reader->result = status == SR_OK ? SR_READER_COMPLETE : SR_READER_UNREACHABLE;
 }
 
 /* ---- Delete markers ---- */
@@ -123,6 +149,9 @@ static void read_target(struct sr_target_reader *reader)
     }
     for (size_t i = 0; i < standby->later_count; i++) {
         fetch(reader, standby->later_clusters[i], 0, 0);
+    }
+    if (reader->result == SR_READER_COMPLETE) {
+        check_successors(reader);
     }
     if (reader->result == SR_READER_COMPLETE) {
         check_hidden(reader);

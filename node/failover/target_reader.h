@@ -21,9 +21,7 @@
 struct sr_standby_state {
     const Strongroom__BackupCatalog *catalog;
     const struct sr_backup_secret *secret; /* NULL: it has none */
-    Strongroom__Generation generation;     /* of cluster_id */
-    uint64_t store_id;
-    uint64_t cluster_id; /* that has written the end of its log */
+    Strongroom__Generation generation;     /* of the cluster that has written the end of its log */
     uint64_t committed_index;
     uint64_t applied_index; /* can be higher */
     /* Promoted from that cluster, although this log has none of their entries. */
@@ -44,10 +42,11 @@ struct sr_target_reader {
     enum {
         SR_READER_COMPLETE,
         SR_READER_UNREACHABLE, /* it was not even listed */
-        SR_READER_EMPTY,     /* it lacks the backups in the catalog, or has nothing of the store */
-        SR_READER_INCOMPLETE /* some later backups could not be read */
+        SR_READER_EMPTY,      /* it lacks the backups in the catalog, or has nothing of the store */
+        SR_READER_SUPERSEDED, /* it announces a later restore or recovery, which is not read */
+        SR_READER_INCOMPLETE  /* some later backups could not be read */
     } result;
-    struct sr_err err; /* the cause, unless it is complete or empty */
+    struct sr_err err; /* the cause, if it is unreachable or incomplete */
 
     /* Private. */
     struct sr_target *connections[SR_READER_CONNECTIONS];
