@@ -189,7 +189,9 @@ static int install_control_rows(struct sr_create *create, struct sr_store *store
     struct sr_control_installed installed;
     SR_TRY(sr_control_install_open(store, rows, &create->origin, &install, err));
     SR_TRY(sr_control_install_rules(install, store, err));
-    SR_TRY(sr_control_install_finish(install, store, create->keys_point, &installed, err));
+    /* Even a row that the subject keys of a restore already showed is installed. An older row of
+     * another cluster may have changed that subject since they were imported. */
+    SR_TRY(sr_control_install_finish(install, store, (struct sr_keys_point){0}, &installed, err));
     add_counts(&create->merged, &installed);
     return SR_OK;
 }

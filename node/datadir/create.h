@@ -80,11 +80,9 @@ struct sr_create {
     /* Finish installs these rows of other sources, a borrowed merged list; the caller may set it.
      */
     struct sr_bytes control_rows;
-    /* As in struct sr_create_history, and of the subject keys; the caller of a takeover sets them.
-     */
+    /* As in struct sr_create_history; the caller of a takeover sets them. */
     int64_t old_revision;
     uint64_t old_commit_ms;
-    struct sr_keys_point keys_point;
     struct sr_control_installed merged; /* finish adds what it installs */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */

@@ -71,7 +71,6 @@ static int make_state(struct sr_restore *restore, struct sr_create *create,
     SR_TRY(sr_stage_run(&stage, ret, err));
     create->old_revision = ret->staged.revision;
     create->old_commit_ms = ret->staged.time_ms;
-    create->keys_point = stage.staged.keys_point;
     create->merged = ret->staged.merged;
     return SR_OK;
 }
