@@ -1,6 +1,7 @@
 strongroom_library(coroutine SOURCES coroutine.c LINK sr_base)
 
 add_subdirectory(core)
+add_subdirectory(takeovers)
 add_subdirectory(years)
 
 # Runs complete nodes on one thread, in virtual time. See docs/simulation.md.

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks the invariant Keys (P14), for each target on its own. It decrypts the subject keys there
+ * before and after each deletion. A key that a backup needs may disappear only for an erasure that
+ * every witness really has, or for a discard.
+ */
+#include <string.h>
+
+#include "storage/backup/key_page.h"
+#include "tests/simulation/takeovers/history.h"
+
+/* ---- The keys at a target ---- */
+
+static int load_table(struct sr_target *connection, const struct sr_subject_keys_name *head,
+                      struct sr_subjects *table, struct sr_err *err)
+{
+    struct sr_archive_keyring keyring = {.recovery_private = world.recovery_key};
+    SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf plain = {0};
+    SR_TRY(sr_subject_keys_get(connection, head->text, SR_OBJECT_ANY_SIGNER, &keyring, &plain,
+                               &pages, err));
+    for (uint32_t i = 0; i < pages.count; i++) {
+        SR_AUTO(sr_buf_close) struct sr_buf file = {0};
+        SR_TRY(sr_key_page_get(connection, head, i + 1, &pages.list[i], &file, err));
+        SR_TRY(sr_key_page_decrypt(&pages.list[i], sr_buf_bytes(&file), &plain, err));
+    }
+    struct sr_reader reader = sr_reader_of(plain.data, plain.size);
+    (void)sr_read_bytes(&reader, sr_read_u32(&reader)); /* the erasure state */
+    return sr_subjects_unpack(table, (struct sr_subjects_point){.epoch = head->point.epoch},
+                              sr_read_bytes(&reader, sr_reader_left(&reader)), err);
+}
+
+/* A head that has lost a page has no keys. */
+static unsigned keys_of_head(struct sr_target *connection, const struct sr_subject_keys_name *head)
+{
+    struct sr_subjects *table = sr_subjects_new();
+    struct sr_err err = {0};
+    unsigned keys = 0;
+    int status = load_table(connection, head, table, &err);
+    world_require(status == SR_NOT_FOUND ? SR_OK : status, &err, "read the subject keys");
+    for (unsigned i = 0; status == SR_OK && i < history.subject_count; i++) {
+        uint8_t key[SR_KEY_BYTES] = {0};
+        (void)sr_subjects_find(table, &history.subjects[i].id, key);
+        keys |= (unsigned)(memcmp(key, history.subjects[i].key, sizeof(key)) == 0) << i;
+    }
+    sr_subjects_free(table);
+    return keys;
+}
+
+struct listing {
+    struct sr_target *connection;
+    unsigned keys;
+    const struct sr_subject_keys_name *deleted; /* NULL: the keys are wanted */
+    bool has_older_head;                        /* of the same cluster */
+};
+
+static int visit(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct listing *listing = arg;
+    struct sr_subject_keys_name name;
+    (void)err;
+    if (!sr_subject_keys_parse(object->name, &name) || name.page != SR_SUBJECT_HEAD ||
+        name.cluster_id == 0) {
+        return SR_OK;
+    }
+    if (listing->deleted == NULL) {
+        listing->keys |= keys_of_head(listing->connection, &name);
+    } else if (name.cluster_id == listing->deleted->cluster_id &&
+               name.point.epoch < listing->deleted->point.epoch) {
+        listing->has_older_head = true;
+    }
+    return SR_OK;
+}
+
+static struct listing list_heads(unsigned target, const struct sr_subject_keys_name *deleted)
+{
+    struct listing listing = {.connection = target_open_direct(target), .deleted = deleted};
+    sr_check(sr_target_list(listing.connection, SR_TARGET_KEYS_PREFIX, visit, &listing,
+                            &(struct sr_err){0}) == SR_OK);
+    sr_target_close(listing.connection);
+    return listing;
+}
+
+unsigned check_keys_at(unsigned target)
+{
+    return list_heads(target, NULL).keys;
+}
+
+/* ---- Deletions ---- */
+
+/* Returns a backup at @target with records of @subject that @cluster has not given up, or NULL. */
+static const struct backup *find_dependent(const struct cluster *cluster, unsigned target,
+                                           unsigned subject)
+{
+    for (size_t i = 0; i < history.backup_count; i++) {
+        const struct backup *backup = &history.backups[i];
+        if (backup->target == target && !backup->is_deleted &&
+            (cluster->discarded >> backup->cluster->number & 1) == 0 &&
+            (backup->snapshot->writes & history.subjects[subject].writes) != 0) {
+            return backup;
+        }
+    }
+    return NULL;
+}
+
+/* This does not ask the product, which could be wrong about its witnesses. */
+static bool is_erasure_at_witnesses(const struct cluster *cluster, unsigned subject)
+{
+    unsigned fact = FACT_ERASED + subject;
+    unsigned targets = 0;
+    for (size_t i = 0; i < history.backup_count; i++) {
+        const struct backup *backup = &history.backups[i];
+        if (!backup->is_deleted && backup->snapshot->facts[fact]->value) {
+            targets |= 1u << backup->target;
+        }
+    }
+    const struct takeover_run *promotion = world.machines[1].run;
+    uint64_t standby_index = promotion != NULL && promotion->is_decided
+                                 ? promotion->disk_index
+                                 : world.machines[1].last_index;
+    return targets == (1u << TARGETS) - 1 &&
+           (cluster->number != 0 || history_at(cluster, standby_index)->facts[fact]->value);
+}
+
+/* The stated limit: only the oldest head waits for the witnesses, and it can lack a later subject.
+ */
+static bool is_newer_than_kept_head(const struct cluster *cluster, unsigned target,
+                                    const char *name)
+{
+    struct sr_subject_keys_name deleted;
+    return sr_subject_keys_parse(name, &deleted) &&
+           deleted.cluster_id == cluster->generation.cluster_id &&
+           list_heads(target, &deleted).has_older_head;
+}
+
+void check_key_deletion(const struct node *node, unsigned target, const char *name, unsigned before)
+{
+    const struct cluster *cluster = node->process.machine->cluster;
+    unsigned destroyed = before & ~check_keys_at(target);
+    for (unsigned subject = 0; subject < history.subject_count; subject++) {
+        if ((destroyed >> subject & 1) == 0) {
+            continue;
+        }
+        const struct backup *backup = find_dependent(cluster, target, subject);
+        world_count(COUNT_DESTROYED_KEYS);
+        if (backup == NULL || is_erasure_at_witnesses(cluster, subject)) {
+            continue;
+        }
+        if (!history_latest(cluster)->facts[FACT_ERASED + subject]->value) {
+            world_violate(
+                "keys: a backup has lost a key: cluster %u deletes that of %s, which %s/%s "
+                "needs",
+                cluster->number, HISTORY_NAME(FACT_ERASED + subject), target_names[target],
+                backup->name);
+        } else if (!is_newer_than_kept_head(cluster, target, name)) {
+            world_violate(
+                "keys: an erasure is not witnessed: cluster %u deletes the key of %s at %s",
+                cluster->number, HISTORY_NAME(FACT_ERASED + subject), target_names[target]);
+        }
+    }
+}
+
+/* ---- Erasures ---- */
+
+static bool is_released(const struct version *hold)
+{
+    for (size_t i = 0; i < history.version_count; i++) {
+        const struct version *version = &history.versions[i];
+        if (version->fact == hold->fact && !version->value &&
+            history_compare_versions(version, hold) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A takeover can miss a witnessed hold if it reaches no witness. The hold is then in a remainder.
+ */
+void check_erasure(const struct cluster *cluster, unsigned subject)
+{
+    for (size_t i = 0; i < history.cluster_count; i++) {
+        const struct cluster *old = &history.clusters[i];
+        const struct version *hold =
+            history_at(old, old->witnessed_index)->facts[FACT_HELD + subject];
+        if (old->witnessed_index != 0 && hold->value && !is_released(hold) &&
+            history_compare_generations(&old->generation, &cluster->generation) <= 0 &&
+            (cluster->discarded >> old->number & 1) == 0) {
+            world_violate(
+                "keys: a hold is ignored: cluster %u erases %s, whose hold cluster %u has "
+                "had witnessed",
+                cluster->number, HISTORY_NAME(FACT_HELD + subject), old->number);
+        }
+    }
+}

@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the facts from a store, and records their versions and the objects at the targets.
+ */
+#include "tests/simulation/takeovers/history.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/backup/witnesses.h"
+#include "proto/generation.h"
+#include "storage/backup/takeover/announcement.h"
+#include "storage/mvcc/history/retention.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/erasure/erasure.h"
+#include "storage/state/policy/policy_state.h"
+
+struct history history;
+
+/* ---- Facts ---- */
+
+char *history_name(unsigned fact, char out[NAME_BYTES])
+{
+    if (fact < FACT_REVOKED) {
+        (void)snprintf(out, NAME_BYTES, "user-%u", fact - FACT_USER);
+    } else if (fact < FACT_PURGED) {
+        (void)snprintf(out, NAME_BYTES, "certificate-%u", fact - FACT_REVOKED);
+    } else if (fact < FACT_HELD) {
+        (void)snprintf(out, NAME_BYTES, "document/%u", fact - FACT_PURGED);
+    } else {
+        (void)snprintf(out, NAME_BYTES, "person/%u/", (fact - FACT_HELD) % SUBJECTS);
+    }
+    return out;
+}
+
+const char *history_kind(unsigned fact)
+{
+    return fact < FACT_REVOKED  ? "present"
+           : fact < FACT_PURGED ? "revoked"
+           : fact < FACT_HELD   ? "purged"
+           : fact < FACT_HIDDEN ? "held"
+           : fact < FACT_ERASED ? "hidden"
+                                : "erased";
+}
+
+static bool has_user(struct sr_store *store, const char *name)
+{
+    struct sr_access *access = sr_access_new();
+    (void)sr_access_refresh(access, store);
+    bool is_found = sr_access_user(access, name) != NULL;
+    sr_access_free(access);
+    return is_found;
+}
+
+static bool is_revoked(struct sr_store *store, uint64_t id)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(store);
+    bool is_found = false;
+    for (size_t i = 0; i < policy->n_revoked; i++) {
+        is_found = is_found || policy->revoked[i] == id;
+    }
+    return is_found;
+}
+
+static bool has_version(struct sr_store *store, const char *key, int64_t revision)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_version version;
+    struct sr_err err = {0};
+    world_require(sr_view_open(store, &view, &err), &err, "open a view");
+    return sr_view_get_any(view, sr_bytes_of(key), revision, &version, &err) == SR_OK &&
+           !version.tombstone &&
+           sr_view_check_retained(view, sr_bytes_of(key), &version, &err) == SR_OK;
+}
+
+static bool is_purged(struct sr_store *store, const char *key, int64_t revision)
+{
+    return revision != 0 && !has_version(store, key, revision) &&
+           has_version(store, key, INT64_MAX);
+}
+
+static bool is_held(struct sr_store *store, const char *subject)
+{
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
+    return sr_hold_set_get(retention.holds, sr_bytes_of(subject)) != NULL;
+}
+
+bool history_read(struct sr_store *store, unsigned fact)
+{
+    static char names[FACTS][NAME_BYTES];
+    const char *name = names[fact][0] != 0 ? names[fact] : history_name(fact, names[fact]);
+    if (fact < FACT_REVOKED) {
+        return has_user(store, name);
+    }
+    if (fact < FACT_PURGED) {
+        return is_revoked(store, fact - FACT_REVOKED + 1);
+    }
+    if (fact < FACT_HELD) {
+        return is_purged(store, name, history.purgeable_revisions[fact - FACT_PURGED]);
+    }
+    if (fact < FACT_HIDDEN) {
+        return is_held(store, name);
+    }
+    struct sr_subject_info info = sr_subjects_info(
+        sr_store_subjects(store), history.subjects[(fact - FACT_HELD) % SUBJECTS].id.id);
+    return fact < FACT_ERASED ? info.is_hidden : info.erased != 0 && !info.has_key;
+}
+
+static bool is_purge(unsigned fact)
+{
+    return fact >= FACT_PURGED && fact < FACT_HELD;
+}
+
+bool history_is_moot(struct sr_store *store, unsigned fact)
+{
+    if (is_purge(fact)) {
+        return !has_version(store, HISTORY_NAME(fact), INT64_MAX);
+    }
+    return fact >= FACT_ERASED &&
+           !sr_subjects_info(sr_store_subjects(store), history.subjects[fact - FACT_ERASED].id.id)
+                .has_key;
+}
+
+bool history_was_true(unsigned fact)
+{
+    for (size_t i = 0; i < history.version_count; i++) {
+        if (history.versions[i].fact == fact && history.versions[i].value) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Order ---- */
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+int history_compare_generations(const Strongroom__Generation *a, const Strongroom__Generation *b)
+{
+    int order = compare_numbers(a->number, b->number);
+    order = order != 0 ? order : compare_numbers(a->start_ms, b->start_ms);
+    return order != 0 ? order : compare_numbers(a->cluster_id, b->cluster_id);
+}
+
+int history_compare_versions(const struct version *a, const struct version *b)
+{
+    if (a->cluster == NULL || b->cluster == NULL) {
+        return (a->cluster != NULL) - (b->cluster != NULL);
+    }
+    int order = history_compare_generations(&a->cluster->generation, &b->cluster->generation);
+    return order != 0 ? order : compare_numbers(a->index, b->index);
+}
+
+/* ---- Clusters ---- */
+
+struct cluster *history_find(uint64_t cluster_id)
+{
+    for (size_t i = 0; i < history.cluster_count; i++) {
+        if (history.clusters[i].generation.cluster_id == cluster_id) {
+            return &history.clusters[i];
+        }
+    }
+    return NULL;
+}
+
+const struct snapshot *history_at(const struct cluster *cluster, uint64_t index)
+{
+    const struct snapshot *snapshot = history_latest(cluster);
+    while (snapshot > cluster->snapshots && snapshot->index > index) {
+        snapshot--;
+    }
+    return snapshot;
+}
+
+const struct snapshot *history_latest(const struct cluster *cluster)
+{
+    return &cluster->snapshots[cluster->snapshot_count - 1];
+}
+
+const struct version *history_add_version(const struct cluster *cluster, unsigned fact, bool value,
+                                          uint64_t index)
+{
+    sr_check(history.version_count < VERSIONS_MAX);
+    history.versions[history.version_count] = (struct version){fact, value, cluster, index};
+    return &history.versions[history.version_count++];
+}
+
+void history_add_cluster(struct node *node)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    const struct takeover_run *run = node->process.machine->run;
+    sr_check(history.cluster_count < CLUSTERS_MAX);
+    struct cluster *cluster = &history.clusters[history.cluster_count];
+    struct snapshot *first = &cluster->snapshots[cluster->snapshot_count++];
+    cluster->number = (unsigned)history.cluster_count++;
+    cluster->generation =
+        sr_generation_of(membership, membership->lineage, node->dir.current_cluster_id);
+    cluster->run = run;
+    cluster->versions_before = history.version_count;
+    first->index = sr_store_applied_index(node->store);
+    first->revision = sr_store_revision(node->store);
+    world_trace("cluster %u is %016" PRIx64 ", of generation %" PRIu64 ", on machine %u",
+                cluster->number, cluster->generation.cluster_id, cluster->generation.number,
+                node->process.machine->number);
+    if (run == NULL) {
+        for (unsigned fact = 0; fact < FACTS; fact++) {
+            first->facts[fact] = history_add_version(NULL, fact, false, 0);
+        }
+        return;
+    }
+    world_count((enum counter)(COUNT_RESTORES + run->kind));
+    if (run->losses.size > 0) {
+        world_count(COUNT_LOSSES);
+    }
+    cluster->discarded = run->parent->discarded;
+    check_generation(cluster);
+    check_access(cluster, node->store, first);
+    first->writes = check_loss(cluster, node->store);
+    check_witnessed();
+}
+
+static void note_change(const struct cluster *cluster, unsigned fact, bool value)
+{
+    world_trace("cluster %u: %s is %s%s", cluster->number, HISTORY_NAME(fact), value ? "" : "not ",
+                history_kind(fact));
+    if (value && fact >= FACT_ERASED) {
+        world_count(COUNT_ERASURES);
+        check_erasure(cluster, fact - FACT_ERASED);
+    } else if (value && fact >= FACT_REVOKED && fact < FACT_HIDDEN) {
+        world_count(fact < FACT_PURGED ? COUNT_REVOCATIONS
+                    : fact < FACT_HELD ? COUNT_PURGES
+                                       : COUNT_HOLDS);
+    }
+}
+
+void history_observe(struct node *node, uint64_t writes)
+{
+    struct cluster *cluster = node->process.machine->cluster;
+    struct snapshot next = *history_latest(cluster);
+    bool has_changed = writes != 0;
+    next.index = sr_store_applied_index(node->store);
+    next.revision = sr_store_revision(node->store);
+    next.writes |= writes;
+    for (unsigned fact = 0; fact < FACTS; fact++) {
+        /* The state does not show a purge or an erasure that was moot in the takeover. */
+        bool is_final = (is_purge(fact) || fact >= FACT_ERASED) && next.facts[fact]->value;
+        bool value = is_final || history_read(node->store, fact);
+        if (value != next.facts[fact]->value) {
+            note_change(cluster, fact, value);
+            next.facts[fact] = history_add_version(cluster, fact, value, next.index);
+            has_changed = true;
+        }
+    }
+    if (has_changed) {
+        sr_check(cluster->snapshot_count < SNAPSHOTS_MAX);
+        cluster->snapshots[cluster->snapshot_count++] = next;
+    }
+    history_observe_witnesses(node);
+}
+
+void history_observe_witnesses(struct node *node)
+{
+    struct cluster *cluster = node->process.machine->cluster;
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    struct sr_witnesses witnesses;
+    uint64_t index = UINT64_MAX;
+    size_t count = standby_progress(node, progress);
+    sr_witnesses_collect(node->store, node->config->backup, progress, count, &witnesses);
+    for (size_t i = 0; i < witnesses.count; i++) {
+        index = witnesses.list[i].index < index ? witnesses.list[i].index : index;
+    }
+    if (index > cluster->witnessed_index && index >= cluster->snapshots[0].index) {
+        world_trace("cluster %u is witnessed up to %" PRIu64, cluster->number, index);
+        cluster->witnessed_index = index;
+        check_witnessed();
+    }
+}
+
+/* ---- Objects ---- */
+
+static void add_announcement(unsigned target, const struct process *sender, const char *name)
+{
+    uint64_t fields[4];
+    char *at = sr_unconst(name + strlen(SR_ANNOUNCEMENT_PREFIX) - 1);
+    for (size_t i = 0; i < 4; i++) {
+        fields[i] = strtoull(at + 1, &at, 16);
+    }
+    sr_check(history.announcement_count < ANNOUNCEMENTS_MAX);
+    history.announcements[history.announcement_count++] = (struct announcement){
+        .generation = {.number = fields[1], .start_ms = fields[2], .cluster_id = fields[3]},
+        .target = target,
+        .event = world.events,
+        .time_ms = world.now_ms};
+    if (sender->run != NULL) {
+        sender->run->announcement_events[target] = world.events;
+    }
+}
+
+static void add_backup(unsigned target, const char *name, struct sr_bytes content)
+{
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    struct sr_err err = {0};
+    world_require(sr_manifest_open(content, &(struct sr_manifest_expect){0}, &manifest, &err), &err,
+                  "open a manifest");
+    sr_check(history.backup_count < BACKUPS_MAX);
+    struct backup *backup = &history.backups[history.backup_count++];
+    (void)snprintf(backup->name, sizeof(backup->name), "%s", name);
+    backup->target = target;
+    backup->cluster = history_find(manifest->body->cluster_id);
+    backup->snapshot = history_at(backup->cluster, manifest->body->index);
+    backup->event = world.events;
+}
+
+void history_add_object(unsigned target, const struct process *sender, const char *name,
+                        struct sr_bytes content)
+{
+    struct sr_object_parts parts;
+    world_trace("machine %u stores %s/%s", sender->machine->number, target_names[target], name);
+    if (strncmp(name, SR_ANNOUNCEMENT_PREFIX, strlen(SR_ANNOUNCEMENT_PREFIX)) == 0) {
+        add_announcement(target, sender, name);
+    } else if (sr_object_parse(name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
+        add_backup(target, name, content);
+    }
+}
+
+void history_delete_object(unsigned target, const char *name)
+{
+    world_trace("machine %u deletes %s/%s", process_current()->machine->number,
+                target_names[target], name);
+    for (size_t i = 0; i < history.backup_count; i++) {
+        struct backup *backup = &history.backups[i];
+        backup->is_deleted |= backup->target == target && strcmp(backup->name, name) == 0;
+    }
+}

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Records what each cluster, backup, and target really had, and declares the checks of the five
+ * invariants (docs/guarantees.md, P10 to P14) against that.
+ *
+ * A *fact* is something that a takeover must not roll back, such as whether a user exists. The
+ * history reads the facts from a cluster's effective state after each log entry, and each change
+ * is a new *version*. It reads no control row and no stamp, because those are under test.
+ */
+#ifndef SR_TESTS_SIMULATION_TAKEOVERS_HISTORY_H
+#define SR_TESTS_SIMULATION_TAKEOVERS_HISTORY_H
+
+#include "storage/erasure/subject_table.h"
+#include "storage/target/target.h"
+#include "tests/simulation/takeovers/world.h"
+
+#define USERS       3
+#define REVOCATIONS 6
+#define DOCUMENTS   3 /* records with a retained version to purge */
+#define SUBJECTS    12
+#define WRITES_MAX  64
+#define NO_SUBJECT  SUBJECTS
+#define NAME_BYTES  32
+
+/* The number of the first fact of each kind. A fact is false at first. */
+enum {
+    FACT_USER = 0,
+    FACT_REVOKED = FACT_USER + USERS,
+    FACT_PURGED = FACT_REVOKED + REVOCATIONS,
+    FACT_HELD = FACT_PURGED + DOCUMENTS,
+    FACT_HIDDEN = FACT_HELD + SUBJECTS,
+    FACT_ERASED = FACT_HIDDEN + SUBJECTS,
+    FACTS = FACT_ERASED + SUBJECTS
+};
+
+#define VERSIONS_MAX      512
+#define SNAPSHOTS_MAX     256
+#define BACKUPS_MAX       2048
+#define ANNOUNCEMENTS_MAX 64
+
+struct version {
+    unsigned fact;
+    bool value;
+    const struct cluster *cluster; /* that made the change; NULL: it is the initial value */
+    uint64_t index;
+};
+
+/* The state of a cluster from a log index on. */
+struct snapshot {
+    uint64_t index;
+    int64_t revision;
+    uint64_t writes; /* a bit for each that it has had, even if that was erased since */
+    const struct version *facts[FACTS];
+};
+
+struct cluster {
+    unsigned number; /* in the order of creation */
+    Strongroom__Generation generation;
+    const struct takeover_run *run; /* that created it; NULL: it is the first */
+    size_t versions_before;         /* the number of those that existed at its creation */
+    struct snapshot snapshots[SNAPSHOTS_MAX];
+    size_t snapshot_count;
+    uint64_t witnessed_index; /* as its voter would report it */
+    unsigned discarded; /* a bit for each cluster whose remainder it or an ancestor has given up */
+};
+
+/* Each write has a record of its own. */
+struct write {
+    char key[NAME_BYTES];
+    unsigned subject;
+};
+
+/* Only one cluster creates a subject, and none writes it after an erasure. So it has one key. */
+struct subject {
+    struct sr_subject id;
+    uint8_t key[SR_KEY_BYTES];
+    uint64_t writes;
+};
+
+struct backup {
+    char name[SR_TARGET_NAME_MAX]; /* of its manifest */
+    unsigned target;
+    const struct cluster *cluster;
+    const struct snapshot *snapshot;
+    uint64_t event; /* of its arrival */
+    bool is_deleted;
+};
+
+struct announcement {
+    Strongroom__Generation generation;
+    unsigned target;
+    uint64_t event;
+    uint64_t time_ms;
+};
+
+struct history {
+    struct cluster clusters[CLUSTERS_MAX];
+    size_t cluster_count;
+    struct version versions[VERSIONS_MAX];
+    size_t version_count;
+    struct write writes[WRITES_MAX];
+    size_t write_count;
+    struct subject subjects[SUBJECTS];
+    size_t subject_count;
+    int64_t purgeable_revisions[DOCUMENTS]; /* 0: not written yet */
+    struct backup backups[BACKUPS_MAX];
+    size_t backup_count;
+    struct announcement announcements[ANNOUNCEMENTS_MAX];
+    size_t announcement_count;
+};
+extern struct history history;
+
+/* ---- history.c ---- */
+
+/* Returns the user, the key, or the subject that @fact is about. */
+char *history_name(unsigned fact, char out[NAME_BYTES]);
+#define HISTORY_NAME(fact) history_name(fact, (char[NAME_BYTES]){0})
+const char *history_kind(unsigned fact);
+/* Reads the value that @fact has in @store. */
+bool history_read(struct sr_store *store, unsigned fact);
+/* Whether @fact is a purge or an erasure, and @store lacks what that would remove. A takeover from
+ * an earlier point has then nothing to repeat. */
+bool history_is_moot(struct sr_store *store, unsigned fact);
+/* Whether any cluster has ever made @fact true. */
+bool history_was_true(unsigned fact);
+
+/* The order of generations, and of versions, independently of the product. As memcmp. */
+int history_compare_generations(const Strongroom__Generation *a, const Strongroom__Generation *b);
+int history_compare_versions(const struct version *a, const struct version *b);
+
+struct cluster *history_find(uint64_t cluster_id); /* NULL: it is unknown */
+const struct snapshot *history_at(const struct cluster *cluster, uint64_t index);
+const struct snapshot *history_latest(const struct cluster *cluster);
+
+/* Adds the cluster of @node, which is the first or has just taken over, and checks it. */
+void history_add_cluster(struct node *node);
+/* Adds a version of @fact that the new @cluster has made. */
+const struct version *history_add_version(const struct cluster *cluster, unsigned fact, bool value,
+                                          uint64_t index);
+/* Records what the last entry of the voter @node has changed, including @writes. */
+void history_observe(struct node *node, uint64_t writes);
+/* Records how far the changes of the voter @node are witnessed. */
+void history_observe_witnesses(struct node *node);
+/* Record an object that @sender has stored, or that was deleted. */
+void history_add_object(unsigned target, const struct process *sender, const char *name,
+                        struct sr_bytes content);
+void history_delete_object(unsigned target, const char *name);
+
+/* ---- check_order.c: order and fencing ---- */
+
+/* The new @cluster is above every generation that its takeover could see. */
+void check_generation(const struct cluster *cluster);
+/* Returns the first announcement at @target that is higher than @cluster, or NULL. */
+const struct announcement *check_find_successor(const struct cluster *cluster, unsigned target);
+/* @node may serve now. */
+void check_serving(const struct node *node);
+/* With all links up and all machines on, only the highest generation serves. */
+void check_one_serves(void);
+
+/* ---- check_loss.c ---- */
+
+/* Whether the takeover @run had to read @backup's cluster at its target. It need not read a
+ * generation below its parent, nor what the operator has accepted to be unreadable. */
+bool check_must_read(const struct takeover_run *run, const struct cluster *cluster,
+                     unsigned target);
+/* Whether @backup was there for @run to read. */
+bool check_is_source(const struct takeover_run *run, const struct backup *backup);
+/* Checks the records of the new @cluster in @store, and returns the writes that it has. */
+uint64_t check_loss(const struct cluster *cluster, struct sr_store *store);
+
+/* ---- check_access.c ---- */
+
+/* Checks the facts of the new @cluster in @store, and sets their versions in @first. */
+void check_access(const struct cluster *cluster, struct sr_store *store, struct snapshot *first);
+/* Each change that is witnessed is in every later cluster that has reached a witness. */
+void check_witnessed(void);
+
+/* ---- check_keys.c ---- */
+
+/* Returns a bit for each subject whose key the recovery key finds at @target. */
+unsigned check_keys_at(unsigned target);
+/* @node has deleted the object @name, before which @target had the keys @before. */
+void check_key_deletion(const struct node *node, unsigned target, const char *name,
+                        unsigned before);
+/* @cluster is about to record that it has erased @subject. */
+void check_erasure(const struct cluster *cluster, unsigned subject);
+
+#endif

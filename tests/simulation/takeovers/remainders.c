@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides on remainders as `strongroom access merge` and `strongroom backup discard` do. The merge
+ * uses the product's fetch and its translation of rows into calls, but makes the calls itself, and
+ * all at once.
+ */
+#include <string.h>
+
+#include "client/cli/access/merge_changes.h"
+#include "proto/erasure.pb-c.h"
+#include "storage/backup/takeover/control_fetch.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/erasure/erasure.h"
+#include "tests/simulation/takeovers/history.h"
+
+/* ---- Merging ---- */
+
+static bool calls(const struct merge_change *change, const char *method)
+{
+    return strcmp(strrchr(change->method, '.') + 1, method) == 0;
+}
+
+/* The workload causes no other calls. */
+static void make_call(struct node *node, const struct merge_change *change)
+{
+    void *request = change->request;
+    if (calls(change, "Policy/Hold")) {
+        (void)workload_change_policy(node, SR_POLICY_CHANGE(HOLD, hold, request));
+    } else if (calls(change, "Policy/ReleaseHold")) {
+        (void)workload_change_policy(node, SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, request));
+    } else if (calls(change, "Policy/Cancel")) {
+        (void)workload_change_policy(node, SR_POLICY_CHANGE(CANCEL, cancel, request));
+    } else if (calls(change, "Auth/UserDelete")) {
+        Strongroom__AuthChange auth = SR_AUTH_CHANGE(USER_DELETE, user_delete, request);
+        (void)node_commit(node, SR_COMMAND(AUTH, auth, &auth));
+    } else if (calls(change, "Erasure/Erase") || calls(change, "Erasure/Cancel")) {
+        const Strongroom__V1__EraseRequest *erase = request;
+        (void)workload_change_erasure(node, sr_bytes_from(erase->subject),
+                                      calls(change, "Erasure/Cancel"));
+    } else {
+        world_violate("failure: the simulator cannot call %s", change->method);
+    }
+}
+
+static void make_calls(struct node *node, const struct merge_changes *changes,
+                       enum merge_phase first, enum merge_phase last)
+{
+    const struct merge_change *change = NULL;
+    for (enum merge_phase phase = first; phase <= last; phase++) {
+        for (size_t i = 0; (change = merge_changes_at(changes, i)) != NULL; i++) {
+            if (change->phase == phase) {
+                make_call(node, change);
+            }
+        }
+    }
+}
+
+static void resolve_erasures(struct node *node, struct merge_changes *changes)
+{
+    for (unsigned i = 0; i < history.subject_count; i++) {
+        const struct sr_subject *id = &history.subjects[i].id;
+        if (changes->erased_ids.size > 0 &&
+            memmem(changes->erased_ids.data, changes->erased_ids.size, id->id, sizeof(id->id)) &&
+            sr_subjects_find(sr_store_subjects(node->store), id, NULL) == SR_SUBJECT_KNOWN) {
+            merge_changes_add_erasure(changes, sr_bytes_of(HISTORY_NAME(FACT_ERASED + i)));
+        }
+    }
+}
+
+/* This lets erasures continue, so it follows the holds. */
+static void record_merge(struct node *node, struct sr_fetched_backups *fetched)
+{
+    ProtobufCBinaryData digests[SR_NEWEST_BACKUPS_MAX];
+    Strongroom__BackupMerged merged = STRONGROOM__BACKUP_MERGED__INIT;
+    for (size_t i = 0; i < fetched->digest_count; i++) {
+        digests[i] = (ProtobufCBinaryData){SR_SHA256_BYTES, fetched->digests[i]};
+    }
+    merged.cluster_id = fetched->cluster_id;
+    merged.manifest_sha256 = digests;
+    merged.n_manifest_sha256 = fetched->digest_count;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MERGED, merged, &merged);
+    (void)node_commit(node, SR_COMMAND(BACKUP, backup, &change));
+}
+
+static int read_own_rows(struct node *node, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    node_flush(node);
+    SR_TRY(sr_view_open(node->store, &view, err));
+    return sr_control_read(view, 0, out, err);
+}
+
+static void merge(struct node *node, const struct cluster *old, unsigned target)
+{
+    struct sr_target *connection = target_open_direct(target);
+    struct sr_archive_keyring keyring = {.recovery_private = world.recovery_key};
+    struct sr_control_source source = {.targets = {&connection, 1},
+                                       .cluster_id = old->generation.cluster_id,
+                                       .trusts_any_signer = true,
+                                       .keyrings = &keyring,
+                                       .keyring_count = 1};
+    SR_AUTO(sr_buf_close) struct sr_buf own = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf other = {0};
+    SR_AUTO(merge_changes_close) struct merge_changes changes = {0};
+    struct sr_fetched_backups fetched = {0};
+    struct sr_err err = {0};
+    world_require(sr_control_fetch(&source, &other, &fetched, &err), &err, "read a remainder");
+    sr_control_merge(&other);
+    world_require(read_own_rows(node, &own, &err), &err, "read the rows");
+    world_require(
+        merge_changes_list(&changes, sr_buf_bytes(&own), sr_buf_bytes(&other), NULL, &err), &err,
+        "list the changes");
+    resolve_erasures(node, &changes);
+    make_calls(node, &changes, MERGE_PROTECT, MERGE_CONFIGURE);
+    record_merge(node, &fetched);
+    make_calls(node, &changes, MERGE_ERASE, MERGE_ERASE);
+    sr_target_close(connection);
+}
+
+/* ---- Deciding ---- */
+
+void remainders_decide(struct node *node)
+{
+    struct cluster *cluster = node->process.machine->cluster;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(node->store);
+    if (catalog->n_superseded == 0) {
+        return;
+    }
+    const Strongroom__SupersededBackups *entry =
+        catalog->superseded[world_random(catalog->n_superseded)];
+    const struct cluster *old = history_find(entry->cluster_id);
+    enum sr_remainder remainder = sr_backup_remainder(catalog, entry);
+    if (remainder == SR_REMAINDER_UNREAD && !world_chance(4)) {
+        world_trace("cluster %u merges cluster %u from %s", cluster->number, old->number,
+                    entry->target);
+        world_count(COUNT_MERGES);
+        merge(node, old, strcmp(entry->target, target_names[1]) == 0);
+    } else if (remainder != SR_REMAINDER_NONE && world_chance(2)) {
+        world_trace("cluster %u discards cluster %u", cluster->number, old->number);
+        world_count(COUNT_DISCARDS);
+        cluster->discarded |= 1u << old->number;
+        (void)workload_change_policy(node, SR_POLICY_CHANGE(DISCARD, discard, entry->cluster_id));
+    }
+}

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs the first seeds of the takeover simulation, and shows that its checks can fail: it must find
+ * each rule of docs/models/README.md when that is removed.
+ *
+ * Each rule has a seed that is known to find it. A change of the product or the simulator can give
+ * that seed a different run. The test then tries other seeds, which only takes longer, and prints
+ * the one to put into the table.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "tests/simulation/takeovers/run.h"
+#include "tests/unit/cmocka.h"
+
+#define SEEDS     30
+#define SEEDS_MAX 1500 /* about one in a hundred finds the rarest rule */
+
+static struct removal {
+    enum rule rule;
+    uint64_t known_seed;
+    const char *violation; /* the start of its text */
+} removals[] = {
+    {RULE_TOTAL_ORDER, 4, "order:"},
+    {RULE_READ_AT_START, 1, "fence: a node serves after its start"},
+    {RULE_ANNOUNCE_FIRST, 2, "access: a witnessed change is missing"},
+    {RULE_READ_AFTER_WRITING, 3, "access: a witnessed change is missing"},
+    {RULE_READ_EVERY_SOURCE, 1, "access: a readable change is missing"},
+    {RULE_JOIN_ROWS, 8, "access: a readable change is missing"},
+    {RULE_COMPARE_DIGESTS, 15, "keys: a backup has lost a key"},
+    {RULE_WITNESS_BEFORE_DESTROYING, 1, "keys: an erasure is not witnessed"},
+    {RULE_DECIDE_BEFORE_DESTROYING, 92, "keys: a hold is ignored"},
+};
+#define REMOVALS (sizeof(removals) / sizeof(removals[0]))
+_Static_assert(REMOVALS == RULES - 1, "each rule needs a row");
+
+static void run_passing(uint64_t seed, struct run_result *ret)
+{
+    run_seed(&(struct run_options){.seed = seed}, ret);
+    if (ret->violation[0] != 0) {
+        fail_msg("%s\nto replay it: simulate_takeovers --trace --seed %" PRIu64, ret->violation,
+                 seed);
+    }
+}
+
+static void the_first_seeds_pass_and_have_every_event(void **state)
+{
+    uint64_t counts[COUNTERS] = {0};
+    struct run_result result;
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        run_passing(seed, &result);
+        for (size_t i = 0; i < COUNTERS; i++) {
+            counts[i] += result.counts[i];
+        }
+    }
+    for (size_t i = 0; i < COUNTERS; i++) {
+        if (counts[i] == 0) {
+            fail_msg("the runs have no %s", counter_names[i]);
+        }
+    }
+}
+
+static void a_seed_determines_its_run(void **state)
+{
+    struct run_result first, again, other;
+    (void)state;
+    run_passing(1, &first);
+    run_passing(2, &other);
+    run_passing(1, &again);
+    assert_int_equal(first.trace_hash, again.trace_hash);
+    assert_int_not_equal(first.trace_hash, other.trace_hash);
+}
+
+/* The same seed must pass with the rule, or the violation could have another cause. */
+static bool is_found_with(const struct removal *removal, uint64_t seed)
+{
+    struct run_options options = {
+        .seed = seed, .removed = removal->rule, .wanted = removal->violation};
+    struct run_result result;
+    run_seed(&options, &result);
+    if (strncmp(result.violation, removal->violation, strlen(removal->violation)) != 0) {
+        return false;
+    }
+    run_passing(seed, &result);
+    return true;
+}
+
+static void a_removed_rule_is_found(void **state)
+{
+    const struct removal *removal = *state;
+    if (is_found_with(removal, removal->known_seed)) {
+        return;
+    }
+    for (uint64_t seed = 1; seed <= SEEDS_MAX; seed++) {
+        if (is_found_with(removal, seed)) {
+            printf("%s: change its known seed to %" PRIu64 "\n", rule_names[removal->rule], seed);
+            return;
+        }
+    }
+    fail_msg("not found in %d runs", SEEDS_MAX);
+}
+
+int main(void)
+{
+    struct CMUnitTest tests[2 + REMOVALS] = {
+        cmocka_unit_test(the_first_seeds_pass_and_have_every_event),
+        cmocka_unit_test(a_seed_determines_its_run)};
+    for (size_t i = 0; i < REMOVALS; i++) {
+        tests[2 + i] = (struct CMUnitTest){.name = rule_names[removals[i].rule],
+                                           .test_func = a_removed_rule_is_found,
+                                           .initial_state = &removals[i]};
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
