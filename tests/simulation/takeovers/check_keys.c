@@ -103,7 +103,7 @@ static const struct backup *find_dependent(const struct cluster *cluster, unsign
     return NULL;
 }
 
-/* This does not ask the product, which could be wrong about its witnesses. */
+/* This does not rely on the product, which could be wrong about its witnesses. */
 static bool is_erasure_at_witnesses(const struct cluster *cluster, unsigned subject)
 {
     unsigned fact = FACT_ERASED + subject;

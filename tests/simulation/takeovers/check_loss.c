@@ -111,7 +111,7 @@ static void require_writes(const struct cluster *cluster, uint64_t missing, cons
     }
 }
 
-/* A promotion loses what its standby lacks, without asking. */
+/* A promotion loses what its standby lacks, without consent. */
 uint64_t check_loss(const struct cluster *cluster, struct sr_store *store)
 {
     const struct takeover_run *run = cluster->run;

@@ -2,7 +2,7 @@
  *
  * Starts takeovers at random: after a disaster, or while the old cluster runs; from any target,
  * disk, or cluster, including superseded ones; and with any of the targets out of reach. The
- * operator accepts every loss, so the checks ask whether the command has listed it.
+ * operator accepts every loss, so the checks verify that the command has listed it.
  *
  * One takeover of each kind can run at a time, because a command keeps its state in a static
  * variable.
@@ -13,7 +13,7 @@
 
 #define TAKEOVERS_MAX 6 /* commands in a run, including those that fail */
 #define TICKS_BETWEEN 70
-#define COMMAND_STEPS 300 /* about as many as a restore has */
+#define COMMAND_STEPS 300 /* more than most commands have */
 #define LAST_STEPS    60  /* likewise, after its consent */
 
 static const char *const kind_names[TAKEOVER_KINDS] = {"restore", "recovery", "promotion"};
