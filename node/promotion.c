@@ -246,6 +246,9 @@ static int run_step(struct sr_node *node, const struct sr_failover_call *call,
 {
     struct sr_verifier verifier = {check_signature, &(struct verification){.node = node}};
     struct sr_consensus_info info;
+    if (node->stopping || node->restarting) { /* consensus may be gone: see sr_node_stop */
+        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
+    }
     sr_consensus_info(node->consensus, &info);
     sr_failover_describe(node->lineage_file, &info, node->store, &own);
     int status = accept_step(node, call, &own, &verifier, err);
@@ -266,14 +269,10 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
                      struct sr_err *err)
 {
     struct sr_node *node = arg;
-    int status = check_backups(node, call, err); /* it can be slow, so it has no failover mutex */
+    int checked = check_backups(node, call, err); /* it can be slow, so it has no failover mutex */
     pthread_mutex_lock(&node->failover_mutex);
     bool was_detached = node->is_detached;
-    if (status == SR_OK) {
-        status = node->stopping || node->restarting /* consensus may be gone: see sr_node_stop */
-                     ? sr_err_set(err, SR_AGAIN, "the node is stopping or restarting")
-                     : run_step(node, call, *own, err);
-    }
+    int status = checked != SR_OK ? checked : run_step(node, call, *own, err);
     bool is_detached = node->is_detached;
     bool reports_denial =
         status == SR_KEY && sr_log_rate_allows(&node->denied_steps, &(unsigned){0});

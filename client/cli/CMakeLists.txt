@@ -1,7 +1,7 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
-    access/merge.c access/merge_changes.c access/merge_signers.c access/witness.c
+    access/merge_changes.c access/merge_signers.c access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/operations.c
     audit/report.c audit/report_access.c audit/report_audit.c
     audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
@@ -23,7 +23,7 @@ add_executable(strongroom
     lock/child.c lock/lock.c lock/supervisor.c
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
-    offline/check.c offline/disk_rows.c offline/takeover_patterns.c
+    offline/access_merge.c offline/check.c offline/disk_rows.c offline/takeover_patterns.c
     offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/takeover_hidden.c offline/unseal.c

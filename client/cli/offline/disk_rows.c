@@ -32,11 +32,14 @@ static int read_generation(const struct sr_recovery_source *source, Strongroom__
     return status;
 }
 
-static int read_rows(struct sr_recovery_source *source, const Strongroom__Generation *current,
+/* Opens @source, which the caller closes. */
+static int read_rows(const struct sr_config *config, const char *path,
+                     struct sr_recovery_source *source, const Strongroom__Generation *current,
                      Strongroom__Generation *ret, struct sr_buf *out, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     char text[SR_GENERATION_TEXT_BYTES];
+    SR_TRY(sr_recovery_source_open_in_place(path, sr_config_master_key(config), source, err));
     SR_TRY(read_generation(source, ret, err));
     /* The log can end with entries that were never committed. A member that has applied those must
      * not serve again. */
@@ -58,11 +61,8 @@ int disk_rows_read(const struct sr_config *config, const char *path,
 {
     SR_AUTO_PTR(sr_free) struct sr_recovery_source *source = sr_zalloc(sizeof(*source));
     struct sr_err owner_err = {0};
-    int status = sr_recovery_source_open_in_place(path, sr_config_master_key(config), source, err);
+    int status = read_rows(config, path, source, current, ret, out, err);
     bool was_opened = source->keyring != NULL;
-    if (status == SR_OK) {
-        status = read_rows(source, current, ret, out, err);
-    }
     sr_recovery_source_close(source);
     /* Opening the log may have created a segment, which the node's user must be able to read. */
     if (was_opened &&
