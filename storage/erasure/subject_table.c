@@ -178,6 +178,15 @@ struct sr_subject_info sr_subjects_row_info(struct sr_subjects *table, uint32_t 
     return info;
 }
 
+void sr_subjects_row_id(struct sr_subjects *table, uint32_t row,
+                        uint8_t ret_id[SR_SUBJECT_ID_BYTES])
+{
+    pthread_rwlock_rdlock(&table->lock);
+    sr_check(row < table->point.rows);
+    memcpy(ret_id, sr_subjects_row(table, row)->subject.id, SR_SUBJECT_ID_BYTES);
+    pthread_rwlock_unlock(&table->lock);
+}
+
 const struct sr_hidden_subject *sr_subjects_row_hidden(struct sr_subjects *table, uint32_t row)
 {
     pthread_rwlock_rdlock(&table->lock);

@@ -114,6 +114,9 @@ struct sr_subject_info sr_subjects_info(struct sr_subjects *table,
 struct sr_subject_info sr_subjects_row_info(struct sr_subjects *table, uint32_t row);
 /* The same for the subject @prefix. */
 struct sr_subject_info sr_subject_info_of(struct sr_subjects *table, struct sr_bytes prefix);
+/* Copies the ID of the subject in the existing @row to @ret_id. */
+void sr_subjects_row_id(struct sr_subjects *table, uint32_t row,
+                        uint8_t ret_id[SR_SUBJECT_ID_BYTES]);
 /* Returns a reference to the hidden subject in @row, or NULL. */
 const struct sr_hidden_subject *sr_subjects_row_hidden(struct sr_subjects *table, uint32_t row);
 

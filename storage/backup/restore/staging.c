@@ -22,6 +22,7 @@
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
 #include "storage/state/auth/users.h"
+#include "storage/state/control/from_keys.h"
 #include "storage/state/index/build.h"
 #include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
@@ -453,8 +454,9 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     }
     SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, true, may_proceed, options, err), err,
                   "build indexes");
-    return sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
-                                     err);
+    SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
+                                     err));
+    return sr_control_add_from_keys(writer->store, err);
 }
 
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)

@@ -140,16 +140,13 @@ static void stamp_subject(struct sr_store *store, Strongroom__ControlValue__Kind
 void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
                              const char *pattern, const struct sr_hidden_subject *hidden)
 {
-    Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
+    Strongroom__HiddenSubject request;
     Strongroom__ControlHidden row = STRONGROOM__CONTROL_HIDDEN__INIT;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &row);
     if (hidden != NULL) {
         row.pattern = sr_unconst(pattern);
         row.request = &request;
-        request.subject = sr_binary_from(hidden->prefix);
-        request.time_ms = hidden->time_ms;
-        request.requester = sr_unconst(hidden->requester);
-        request.grace_period_ms = hidden->grace_period_ms;
+        request = sr_control_request_of(hidden);
     }
     stamp_subject(store, SR_CONTROL_KIND(HIDDEN), id, hidden != NULL ? &value : NULL);
 }

@@ -153,6 +153,16 @@ void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf 
     sr_control_row_pack(&row, out);
 }
 
+Strongroom__HiddenSubject sr_control_request_of(const struct sr_hidden_subject *hidden)
+{
+    Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
+    request.subject = sr_binary_from(hidden->prefix);
+    request.time_ms = hidden->time_ms;
+    request.requester = sr_unconst(hidden->requester);
+    request.grace_period_ms = hidden->grace_period_ms;
+    return request;
+}
+
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,
                             Strongroom__ControlValue **ret, struct sr_err *err)
 {

@@ -14,6 +14,7 @@
 #include "proto/control.pb-c.h"
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
+#include "storage/erasure/hidden_set.h"
 #include "storage/mvcc/control/rows.h"
 #include "storage/mvcc/history/hold_set.h"
 #include "storage/policy/policy.h"
@@ -32,6 +33,8 @@ void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name
 void sr_control_key_id(struct sr_bytes key, uint8_t ret[SR_CONTROL_KEY_ID_BYTES]);
 /* Lists the row that has @value, which must not be an erasure. */
 void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf *out);
+/* Returns ControlHidden.request for @hidden, from which it borrows. */
+Strongroom__HiddenSubject sr_control_request_of(const struct sr_hidden_subject *hidden);
 /* Lists the row of @hold, or of each of @holds. */
 void sr_control_list_hold(const Strongroom__V1__LegalHold *hold, struct sr_buf *out);
 void sr_control_list_holds(const struct sr_hold_set *holds, struct sr_buf *out);

@@ -106,6 +106,6 @@ def test_a_restored_cluster_does_not_survey_an_unmounted_target_as_clean(site):
         wait_failing(new)
         wait_for(lambda: any("failed to survey" in line and EMPTY in line for line in new.nodes[0].log().splitlines()), "the survey")
         run(new, "erase person/1/ --reason request --yes --wait 0")
-        confirmed = new.strongroom(*"erase person/1/ --confirm --reason checked --yes --wait 0".split(), client="root", check=False)
+        confirmed = new.strongroom(*"pending confirm person/1/ --reason checked --yes --wait 0".split(), client="root", check=False)
         assert MAY_LACK_HOLDS in confirmed.stderr, confirmed.stdout + confirmed.stderr
     assert wait_remainder(new, old, "second")["remainder"] == "unread"

@@ -70,12 +70,11 @@ static const struct version *highest_in_sources(const struct takeover_run *run, 
     return highest;
 }
 
-/* A restore gets subject keys that can be later than every backup. It makes no control row for a
- * request, a cancellation, or an erasure that only they show, so the next takeover may lack that
- * (docs/release-tests.md). Such a value gets the rank of @wanted, and binds no later cluster. */
-static const struct version *without_row(const struct version *wanted, bool value)
+/* A restore gets subject keys that can be later than every backup. A request, a cancellation, or an
+ * erasure that only they show gets the lowest rank above @wanted. */
+static const struct version *from_keys(const struct version *wanted, bool value)
 {
-    return history_add_version(wanted->cluster, wanted->fact, value, wanted->index);
+    return history_add_version(wanted->cluster, wanted->fact, value, wanted->index + 1);
 }
 
 void check_access(const struct cluster *cluster, struct sr_store *store, struct snapshot *first)
@@ -91,7 +90,7 @@ void check_access(const struct cluster *cluster, struct sr_store *store, struct 
             first->facts[fact] = history_add_version(cluster, fact, value, first->index);
         } else if (cluster->run->kind == TAKEOVER_RESTORE && fact >= FACT_HIDDEN &&
                    value != wanted->value) {
-            first->facts[fact] = without_row(wanted, value);
+            first->facts[fact] = from_keys(wanted, value);
         }
     }
 }
