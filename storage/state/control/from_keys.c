@@ -9,6 +9,7 @@
 #include "proto/subject.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/audit/audit_offline.h"
 #include "storage/state/control/values.h"
 
 /* Bounds the memtable, which nothing else flushes. */

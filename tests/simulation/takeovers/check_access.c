@@ -8,18 +8,11 @@
 
 /* ---- Exceptions ---- */
 
-/* A purge is not a control row, so a takeover from an earlier point has the purged versions
- * (docs/release-tests.md). Once it is one, delete this function. */
-static bool is_unchecked_purge(unsigned fact)
-{
-    return fact >= FACT_PURGED && fact < FACT_HELD;
-}
-
 /* A hold in any source cancels a request, and prevents an erasure. An erasure ends the request. */
 static bool is_unchecked(unsigned fact)
 {
     if (fact < FACT_HIDDEN) {
-        return is_unchecked_purge(fact);
+        return false;
     }
     unsigned subject = (fact - FACT_HIDDEN) % SUBJECTS;
     return history_was_true(FACT_HELD + subject) ||
@@ -97,15 +90,10 @@ void check_access(const struct cluster *cluster, struct sr_store *store, struct 
 
 /* ---- Witnessed changes ---- */
 
-/* A promotion does not announce itself first. It detaches a witness of its parent, but a sibling
- * that takes over at the same time does not notice it (docs/release-tests.md). */
 static bool has_reached_witness(const struct cluster *later, const struct cluster *earlier)
 {
     const struct takeover_run *run = later->run;
-    if (run->kind == TAKEOVER_PROMOTION) {
-        return run->parent == earlier;
-    }
-    bool has_reached = false;
+    bool has_reached = run->kind == TAKEOVER_PROMOTION && run->parent == earlier;
     for (unsigned target = 0; target < TARGETS; target++) {
         has_reached = has_reached || check_must_read(run, earlier, target);
     }

@@ -42,13 +42,16 @@ bool check_must_read(const struct takeover_run *run, const struct cluster *clust
     return history_compare_generations(&cluster->generation, &run->parent->generation) >= 0 &&
            !has_loss(run, url, "cannot be read: any later") &&
            !has_loss(run, url, "cannot be written") &&
-           (cluster == run->parent || !has_loss(run, url, "announces a later")) &&
            !has_loss(run, url, "has later backups that cannot be read") &&
            !has_loss(run, url, unreadable);
 }
 
+/* A restore or a recovery is above every promotion of the same parent, and stops that. */
 bool check_is_source(const struct takeover_run *run, const struct backup *backup)
 {
+    if (run->kind == TAKEOVER_PROMOTION && backup->cluster != run->parent) {
+        return false;
+    }
     uint64_t announced = run->announcement_events[backup->target];
     return !backup->is_deleted && backup->event < (announced != 0 ? announced : run->start_event) &&
            check_must_read(run, backup->cluster, backup->target);

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "node/backup/witnesses.h"
 #include "node/cluster/backup_secret.h"
 #include "node/cluster/erasure.h"
 #include "node/cluster/policy/task.h"
@@ -190,6 +191,16 @@ static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChang
                                node->config->name, SR_REQUEST_TIMEOUT_MS);
 }
 
+static bool is_witnessed(void *arg, uint64_t index)
+{
+    const struct node *node = arg;
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    struct sr_witnesses witnesses;
+    size_t count = get_progress(arg, progress, &(uint64_t){0});
+    sr_witnesses_collect(node->store, node->config->backup, progress, count, &witnesses);
+    return sr_witnesses_lacking(&witnesses, index) == NULL;
+}
+
 static _Noreturn void run_controller(struct node *node)
 {
     struct sr_policy_task policy = {0};
@@ -206,6 +217,7 @@ static _Noreturn void run_controller(struct node *node)
                                                  .consensus = &node->consensus,
                                                  .proposer = node->proposer,
                                                  .progress = get_progress,
+                                                 .is_witnessed = is_witnessed,
                                                  .arg = node};
     for (unsigned round = 1;; round++) {
         SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);

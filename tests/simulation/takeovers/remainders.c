@@ -11,6 +11,7 @@
 #include "storage/backup/takeover/control_fetch.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/erasure/erasure.h"
+#include "storage/state/policy/policy_state.h"
 #include "tests/simulation/takeovers/history.h"
 
 /* ---- Merging ---- */
@@ -67,19 +68,22 @@ static void resolve_erasures(struct node *node, struct merge_changes *changes)
     }
 }
 
-/* This lets erasures continue, so it follows the holds. */
-static void record_merge(struct node *node, struct sr_fetched_backups *fetched)
+/* This pending action lets erasures continue, so it follows the holds. */
+static void record_merge(struct node *node, unsigned target, struct sr_fetched_backups *fetched,
+                         const struct merge_changes *changes)
 {
     ProtobufCBinaryData digests[SR_NEWEST_BACKUPS_MAX];
-    Strongroom__BackupMerged merged = STRONGROOM__BACKUP_MERGED__INIT;
+    Strongroom__V1__PendingMerge action = STRONGROOM__V1__PENDING_MERGE__INIT;
     for (size_t i = 0; i < fetched->digest_count; i++) {
         digests[i] = (ProtobufCBinaryData){SR_SHA256_BYTES, fetched->digests[i]};
     }
-    merged.cluster_id = fetched->cluster_id;
-    merged.manifest_sha256 = digests;
-    merged.n_manifest_sha256 = fetched->digest_count;
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MERGED, merged, &merged);
-    (void)node_commit(node, SR_COMMAND(BACKUP, backup, &change));
+    action.cluster_id = fetched->cluster_id;
+    action.target = sr_unconst(target_names[target]);
+    action.manifest_sha256 = digests;
+    action.n_manifest_sha256 = fetched->digest_count;
+    action.revocations = (void *)changes->revocations.data;
+    action.n_revocations = changes->revocations.size / sizeof(uint64_t);
+    (void)workload_change_policy(node, SR_POLICY_CHANGE(MERGE, merge, &action));
 }
 
 static int read_own_rows(struct node *node, struct sr_buf *out, struct sr_err *err)
@@ -112,12 +116,21 @@ static void merge(struct node *node, const struct cluster *old, unsigned target)
         "list the changes");
     resolve_erasures(node, &changes);
     make_calls(node, &changes, MERGE_PROTECT, MERGE_CONFIGURE);
-    record_merge(node, &fetched);
+    record_merge(node, target, &fetched, &changes);
     make_calls(node, &changes, MERGE_ERASE, MERGE_ERASE);
     sr_target_close(connection);
 }
 
 /* ---- Deciding ---- */
+
+static void discard(struct node *node, uint64_t cluster_id)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
+    Strongroom__V1__DiscardRemainder request = STRONGROOM__V1__DISCARD_REMAINDER__INIT;
+    request.cluster_id = cluster_id;
+    request.hold_digest = policy->hold_digest;
+    (void)workload_change_policy(node, SR_POLICY_CHANGE(DISCARD, discard, &request));
+}
 
 void remainders_decide(struct node *node)
 {
@@ -139,6 +152,6 @@ void remainders_decide(struct node *node)
         world_trace("cluster %u discards cluster %u", cluster->number, old->number);
         world_count(COUNT_DISCARDS);
         cluster->discarded |= 1u << old->number;
-        (void)workload_change_policy(node, SR_POLICY_CHANGE(DISCARD, discard, entry->cluster_id));
+        discard(node, entry->cluster_id);
     }
 }
