@@ -269,10 +269,14 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
                      struct sr_err *err)
 {
     struct sr_node *node = arg;
-    int checked = check_backups(node, call, err); /* it can be slow, so it has no failover mutex */
+    /* This can be slow, so it precedes the mutex, which the report of a denial needs too. */
+    int status = check_backups(node, call, err);
+    bool is_allowed = status == SR_OK;
     pthread_mutex_lock(&node->failover_mutex);
     bool was_detached = node->is_detached;
-    int status = checked != SR_OK ? checked : run_step(node, call, *own, err);
+    if (is_allowed) {
+        status = run_step(node, call, *own, err);
+    }
     bool is_detached = node->is_detached;
     bool reports_denial =
         status == SR_KEY && sr_log_rate_allows(&node->denied_steps, &(unsigned){0});

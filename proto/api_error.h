@@ -283,6 +283,9 @@ enum sr_grpc_code {
       "strongroom: cluster_id: no target has a remainder of this cluster")                         \
     X(HOLDS_CHANGED, FAILED_PRECONDITION,                                                          \
       "strongroom: hold_digest: the legal holds have changed: review them again")                  \
+    X(PURGE_OUTDATED, FAILED_PRECONDITION,                                                         \
+      "strongroom: a takeover has undone the correction of this record: correct it, and request "  \
+      "the purge again")                                                                           \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \

@@ -439,7 +439,7 @@ static void merge_hold(const struct difference *difference)
         request.reason = reason[0] != 0 ? reason : request.reason;
         add(difference, MERGE_PROTECT, "place", POLICY_SERVICE "Hold", &request.base);
     } else if (difference->other == NULL && own_action(difference, &release) == NULL) {
-        add(difference, MERGE_RESTRICT, "release", POLICY_SERVICE "ReleaseHold", &request.base);
+        add(difference, MERGE_ERASE, "release", POLICY_SERVICE "ReleaseHold", &request.base);
     }
 }
 
@@ -530,6 +530,32 @@ static void note_erasure(struct merge_changes *changes, const struct sr_control_
         !has_value(find_sibling(&changes->newer, SR_CONTROL_KIND(HIDDEN), row))) {
         sr_buf_append(&changes->erased_ids, row->id + 1, SR_CONTROL_ID_BYTES - 1);
     }
+}
+
+/* The running cluster could neither find nor erase the subject of such a @row. */
+static int check_pattern(struct merge_changes *changes, const struct sr_control_row *row,
+                         struct sr_err *err)
+{
+    bool is_hidden = row->id[0] == SR_CONTROL_KIND(HIDDEN);
+    if (!has_value(row) || (!is_hidden && row->id[0] != SR_CONTROL_KIND(ERASURE))) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_value_unpack(row, &arena, &value, err));
+    changes->without_pattern += !sr_policy_lists(
+        changes->own_policy.erasure.subjects, changes->own_policy.erasure.subjects_count,
+        is_hidden ? value->hidden->pattern : value->erasure->pattern);
+    return SR_OK;
+}
+
+bool merge_changes_follows_release(const struct merge_changes *changes,
+                                   const struct merge_change *change)
+{
+    const struct sr_control_row *hold =
+        find_sibling(&changes->newer, SR_CONTROL_KIND(HOLD), change->row);
+    return hold != NULL && !has_value(hold);
 }
 
 static void terminate_texts(struct merge_changes *changes, size_t from_bytes)
@@ -641,7 +667,9 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
     changes->caller = caller;
     changes->own = sr_control_index_of(own);
     changes->newer = sr_control_index_of(sr_buf_bytes(&changes->newer_rows));
+    (void)sr_control_later_policy(own, &(struct sr_control_stamp){0}, &changes->own_policy);
     for (size_t i = 0; i < changes->newer.count; i++) {
+        SR_TRY(check_pattern(changes, &changes->newer.rows[i], err));
         SR_TRY(compare_row(changes, &changes->newer.rows[i], err));
     }
     terminate_texts(changes, 0);
@@ -663,6 +691,7 @@ void merge_changes_close(struct merge_changes *changes)
     }
     sr_control_index_close(&changes->own);
     sr_control_index_close(&changes->newer);
+    sr_policy_close(&changes->own_policy);
     sr_buf_close(&changes->list);
     sr_buf_close(&changes->erased_ids);
     sr_buf_close(&changes->revocations);

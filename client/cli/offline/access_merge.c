@@ -55,7 +55,8 @@ struct merge {
     bool is_of_disk; /* the only remainder is a data directory, and has no digests */
     struct sr_buf own_rows, other_rows;
     struct merge_changes changes;
-    size_t rejected; /* the changes that the server has rejected */
+    size_t rejected;              /* the changes that the server has rejected */
+    size_t holds_without_pattern; /* the holds among them */
 };
 
 static void merge_close(struct merge *merge)
@@ -399,13 +400,17 @@ static int make_change(struct merge *merge, const struct merge_change *change)
     if (response != NULL || is_done_already(&err)) {
         return EXIT_DONE;
     }
-    if (change->phase == MERGE_PROTECT ||
+    bool lacks_pattern = is_error(&err, SR_API_NOT_A_SUBJECT);
+    if ((change->phase == MERGE_PROTECT && !lacks_pattern) ||
         (code != SR_GRPC_INVALID_ARGUMENT && code != SR_GRPC_FAILED_PRECONDITION)) {
         (void)sr_err_prefix(&err, "%.200s", text_of_change(change));
         return sr_remote_fail(merge->remote, &err);
     }
     output_warning("%.200s: %s", text_of_change(change), err.text);
-    merge->rejected += !is_error(&err, SR_API_SUBJECT_HELD); /* a hold takes precedence */
+    merge->holds_without_pattern += change->phase == MERGE_PROTECT;
+    /* A hold takes precedence over an erasure, unless the other cluster has released it. */
+    merge->rejected += !is_error(&err, SR_API_SUBJECT_HELD) ||
+                       merge_changes_follows_release(&merge->changes, change);
     return EXIT_DONE;
 }
 
@@ -476,6 +481,15 @@ static void print_merged(const struct merge *merge, const struct remainder *rema
 static int carry_out(struct merge *merge)
 {
     int code = make_changes(merge, MERGE_PROTECT, MERGE_CONFIGURE);
+    size_t without_pattern = merge->holds_without_pattern + merge->changes.without_pattern;
+    if (code == EXIT_DONE && without_pattern > 0) { /* so the remainder stays unread */
+        return output_failure(merge->ctx->command, EXIT_FAILED,
+                              "repeat the command when a policy with that pattern is in effect; "
+                              "see `strongroom pending list`",
+                              "the merge is not finished: %zu holds and erasures need a subject "
+                              "pattern that this cluster lacks",
+                              without_pattern);
+    }
     for (size_t i = 0; code == EXIT_DONE && i < merge->remainder_count; i++) {
         record_merge(merge, &merge->remainders[i]);
     }
@@ -484,7 +498,7 @@ static int carry_out(struct merge *merge)
     if (code == EXIT_DONE && merge->rejected > 0) {
         return output_failure(
             merge->ctx->command, EXIT_FAILED,
-            "remove the causes in the warnings, and repeat the command",
+            "remove the causes in the warnings, such as a pending release, and repeat the command",
             "the cluster has rejected %zu of the changes, and has made the others",
             merge->rejected);
     }

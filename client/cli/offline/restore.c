@@ -616,6 +616,14 @@ static int confirm_losses(void *arg, const struct sr_stage_result *result, struc
         check_successor_keys(restore, &restore->takeover.losses);
     }
     restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
+    if (takeover_distrusts(&restore->takeover, result->keys_head.cluster_id) &&
+        result->staged.erased > 0) {
+        losses_add(losses, "older subject keys may still have them",
+                   "%" PRIu64
+                   " records are not restored, because the subject keys of the distrusted "
+                   "cluster show them as erased",
+                   result->staged.erased);
+    }
     return restore->rehearsal_ms != 0
                ? losses_get_consent_as(losses, &rehearsal, restore->accepted, err)
                : losses_get_consent(losses, restore->accepted, err);
@@ -655,6 +663,8 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
     keys.recovery_private = restore->key;
     restore_progress_begin(&progress, "restore", request.plan);
     request.subjects.may_be_stale = request.subjects.drops_keyless = true; /* see confirm_losses */
+    request.subjects.distrusted = restore->takeover.distrusted;
+    request.subjects.distrusted_count = restore->takeover.distrusted_count;
     request.subjects.fallbacks =
         (struct sr_targets){restore->locations.keys, restore->locations.keys_count};
     request.control_rows = sr_buf_bytes(&restore->takeover.control_rows);

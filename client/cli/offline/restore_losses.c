@@ -94,8 +94,6 @@ void restore_list_unsigned_cluster(struct takeover *takeover, const struct sourc
     }
 }
 
-/* A restore repeats the erasures that are later than its keys. It cannot repeat an earlier one that
- * a lost page has shown, because the person may have returned since. */
 static bool list_corruption(struct losses *losses, const struct sr_stage_result *result)
 {
     const struct sr_subject_keys_corruption *corruption = &result->keys_corruption;
@@ -107,12 +105,10 @@ static bool list_corruption(struct losses *losses, const struct sr_stage_result 
                    result->keys_head.text);
     }
     if (corruption->lacks_pages || corruption->is_total) {
-        losses_add(
-            losses, corruption->cause.text,
-            "%s subject keys are lost. They also showed who was hidden or erased before the "
-            "restored backup, so such a subject's values that are older than its pattern, and "
-            "therefore not encrypted, can be readable until it is erased again",
-            corruption->is_total ? "all" : "some");
+        losses_add(losses, corruption->cause.text,
+                   "%s subject keys are lost. They may have shown an erasure that no backup has, "
+                   "which is then not included",
+                   corruption->is_total ? "all" : "some");
     }
     return corruption->is_stale || corruption->lacks_pages || corruption->is_total;
 }

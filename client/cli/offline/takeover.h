@@ -65,14 +65,14 @@ struct takeover {
     const struct sr_recovery_private
         *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_options */
     size_t key_count;
+    uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX]; /* the clusters of --distrust, likewise */
+    size_t distrusted_count;
     struct sr_inherited inherited; /* the caller adds what its source had inherited */
     bool may_lack_keys;            /* the caller sets it: then no backup counts as inherited */
     /* The caller may find further losses while it builds the state. It must then call
      * losses_get_consent before step 6, even if it has found none. */
     bool defers_consent;
     /* The rest is private. */
-    uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX]; /* the clusters of --distrust */
-    size_t distrusted_count;
     struct takeover_read *reads;           /* a list, newest first */
     struct sr_buf later_rows;              /* of step 7 */
     struct sr_control_stamp policy_stamp;  /* of the latest policy whose targets were read */

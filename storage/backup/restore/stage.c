@@ -169,11 +169,13 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
         sr_subject_keys_for(stage->plan, &source, stage->fetch->target, *stage->keys, &keys, err));
     struct sr_keys_point point = {result.keys_head.cluster_id, result.keys_head.index};
     struct sr_keys_point none = {0};
-    /* The erasures up to that point are not repeated, but a lost page does not show them. */
-    stage->staged.keys_point = result.keys_corruption.lacks_pages ? none : point;
+    struct sr_keys_doubts doubts = {
+        .are_incomplete = result.keys_corruption.lacks_pages || result.keys_corruption.is_total,
+        .are_distrusted = sr_subject_source_distrusts(&source, point.cluster_id)};
+    /* The erasures up to that point are not repeated, but doubtful keys may not show them. */
+    stage->staged.keys_point = doubts.are_incomplete || doubts.are_distrusted ? none : point;
     stage->staged.stale_keys = result.keys_corruption.is_stale ? point : none;
-    stage->staged.lacks_keys =
-        result.keys_corruption.lacks_pages || result.keys_corruption.is_total;
+    stage->staged.keys_doubts = doubts;
     stage->staged.subject_keys = sr_buf_bytes(&keys);
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));

@@ -449,14 +449,13 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
         SR_TRY(sr_store_flush_offline(writer->store, err));
     }
     SR_TRY(sr_staged_import_subjects(staged, err));
-    if (options->lacks_keys) {
-        SR_TRY(sr_control_install_select_unknown(install, writer->store, err));
-    }
+    SR_TRY(sr_control_install_override_keys(install, writer->store, options->keys_doubts, err));
     SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, true, may_proceed, options, err), err,
                   "build indexes");
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));
-    return sr_control_add_from_keys(writer->store, err);
+    return options->keys_doubts.are_distrusted ? SR_OK
+                                               : sr_control_add_from_keys(writer->store, err);
 }
 
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)

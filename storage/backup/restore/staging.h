@@ -44,9 +44,9 @@ struct sr_staged_options {
     struct sr_keys_point keys_point; /* of those */
     struct sr_bytes control_rows; /* of later backups and other sources; a merged list; borrowed */
     struct sr_keys_point stale_keys; /* their point if they are older than the archives; or zero */
-    bool lacks_keys;                 /* some or all of their pages are lost */
-    bool drops_keyless;              /* as in struct sr_subject_source */
-    struct sr_audit_origin origin;   /* for the audit entries of deleted records; zeros: none */
+    struct sr_keys_doubts keys_doubts;
+    bool drops_keyless;            /* as in struct sr_subject_source */
+    struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */
     const atomic_bool *stopping;
 };

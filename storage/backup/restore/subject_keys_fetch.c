@@ -358,3 +358,12 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     }
     return SR_OK;
 }
+
+bool sr_subject_source_distrusts(const struct sr_subject_source *source, uint64_t cluster_id)
+{
+    bool is_listed = false;
+    for (size_t i = 0; i < source->distrusted_count; i++) {
+        is_listed = is_listed || source->distrusted[i] == cluster_id;
+    }
+    return is_listed;
+}

@@ -35,12 +35,16 @@ struct sr_subject_source {
     /* The fingerprint of the first signing key of the last restore or recovery in that lineage;
      * NULL: there was none. */
     const char *current_signer;
+    const uint64_t *distrusted; /* clusters whose keys may be wrong about who is hidden */
+    size_t distrusted_count;
     bool may_be_stale;                    /* older keys are better than none */
     bool drops_keyless;                   /* skip records whose keys are lost */
     struct sr_subject_keys_name *fetched; /* receives the name of the head that is used; optional */
     struct sr_subject_keys_corruption *corruption; /* set by sr_subject_keys_for; optional */
 };
 
+/* Whether @source lists the cluster @cluster_id as distrusted. */
+bool sr_subject_source_distrusts(const struct sr_subject_source *source, uint64_t cluster_id);
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
 /* Get the newest head that is as new as @needed. @ret gets the size u32 and ErasureState, and all

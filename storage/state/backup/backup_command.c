@@ -23,6 +23,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/backup/used_targets.h"
 
 /* The next catalog. It points into the current one and the command, copies only what changes, and
@@ -300,6 +301,8 @@ static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
     for (size_t i = 0; i < catalog->n_superseded; i++) {
         if (strcmp(catalog->superseded[i]->target, removal->target) != 0) {
             builder->superseded[superseded++] = catalog->superseded[i];
+        } else if (sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD) {
+            return SR_API_REMAINDER_UNREAD; /* forgetting it would let erasures continue */
         }
     }
     if (chains == catalog->n_chain) { /* every claim and entry has a chain */

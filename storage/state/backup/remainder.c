@@ -84,10 +84,17 @@ bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
                               const Strongroom__BackupCatalog *catalog,
                               const struct sr_config_backup *backup)
 {
-    if (backup == NULL || membership->rehearsal != NULL) {
+    if (membership->rehearsal != NULL) {
         return false;
     }
-    for (unsigned i = 0; i < backup->targets_count; i++) {
+    /* Also at a target that the policy has dropped. Only a discard gives a remainder up, because
+     * only that gets consent to the loss of its holds. */
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        if (sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD) {
+            return true;
+        }
+    }
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
         if (sr_backup_has_unread(catalog, backup->targets[i].name)) {
             return true;
         }

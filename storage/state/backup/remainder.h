@@ -50,9 +50,9 @@ bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *
 /* Whether a cluster that continues the one with @catalog may lack control rows that a target has.
  * It does not read lower generations, so it must survey its targets before it erases anything. */
 bool sr_backup_has_missed_sources(const Strongroom__BackupCatalog *catalog);
-/* Whether any target of @backup, which may be NULL, has. Nothing irreversible may happen then.
- * False in a rehearsal, which never surveys its targets, and whose erasures destroy only its own
- * copy. */
+/* Whether any target of @backup, which may be NULL, has, or a former one is known to. Nothing
+ * irreversible may happen then. False in a rehearsal, which never surveys its targets, and whose
+ * erasures destroy only its own copy. */
 bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
                               const Strongroom__BackupCatalog *catalog,
                               const struct sr_config_backup *backup);

@@ -88,24 +88,56 @@ int sr_control_install_select_after_keys(struct sr_control_install *install, str
     return SR_OK;
 }
 
-/* Only values that are older than their pattern are left of such a subject, because those are not
- * encrypted. So they precede its erasure, even if the person has returned since. */
-int sr_control_install_select_unknown(struct sr_control_install *install, struct sr_store *store,
-                                      struct sr_err *err)
+/* Adds the rows of the subjects that the keys do not know. Only values that are older than their
+ * pattern are left of those, because they are not encrypted. So they precede the subject's erasure,
+ * even if the person has returned since. */
+static void select_unknown(struct sr_control_install *install, struct sr_subjects *table,
+                           const struct sr_control_index *stored)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(stored, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE));
+    for (size_t i = 0; i < rows.count; i++) {
+        struct sr_subject_info info = sr_subjects_info(table, rows.list[i].id + 1);
+        if (rows.list[i].value.size > 0 && !info.has_key && !info.is_hidden && info.erased == 0) {
+            sr_control_row_pack(&rows.list[i], &install->newer_list);
+        }
+    }
+}
+
+/* Adds a row for each subject that only the keys, or only the rows, show as hidden. */
+static void select_disputed(struct sr_control_install *install, struct sr_subjects *table,
+                            const struct sr_control_index *stored)
+{
+    for (uint32_t number = 0; number < sr_subjects_point(table).rows; number++) {
+        struct sr_subject_info info = sr_subjects_row_info(table, number);
+        struct sr_control_row absent = {.id = {SR_CONTROL_KIND(HIDDEN)}, .stamp.index = 1};
+        sr_subjects_row_id(table, number, absent.id + 1);
+        const struct sr_control_row *row = sr_control_index_find(stored, absent.id);
+        row = row != NULL ? row : &absent;
+        bool is_gone = info.erased != 0 && !info.has_key && !info.is_hidden;
+        if ((row->value.size > 0) != info.is_hidden && !is_gone) {
+            sr_control_row_pack(row, &install->newer_list);
+        }
+    }
+}
+
+int sr_control_install_override_keys(struct sr_control_install *install, struct sr_store *store,
+                                     struct sr_keys_doubts doubts, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
+    if (!doubts.are_incomplete && !doubts.are_distrusted) {
+        return SR_OK;
+    }
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(sr_control_read(view, 0, &list, err));
     drop_indexes(install);
     struct sr_control_index stored = sr_control_index_of(sr_buf_bytes(&list));
-    struct sr_control_rows rows =
-        sr_control_rows_of(&stored, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE));
-    for (size_t i = 0; i < rows.count; i++) {
-        struct sr_subject_info info = sr_subjects_info(store->subjects, rows.list[i].id + 1);
-        if (rows.list[i].value.size > 0 && !info.has_key && !info.is_hidden && info.erased == 0) {
-            sr_control_row_pack(&rows.list[i], &install->newer_list);
-        }
+    if (doubts.are_incomplete) {
+        select_unknown(install, store->subjects, &stored);
+    }
+    if (doubts.are_distrusted) {
+        select_disputed(install, store->subjects, &stored);
     }
     sr_control_index_close(&stored);
     if (install->own_list.size == 0) { /* there were no other sources, so it was not read */
@@ -340,14 +372,14 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
                               struct sr_keys_point keys, struct sr_control_installed *ret,
                               struct sr_err *err)
 {
+    /* There can be work without newer rows: the records, the rows, and the subject keys of a
+     * restore are from different points. */
     *ret = (struct sr_control_installed){0};
-    if (install->newer.count == 0) {
-        return SR_OK;
-    }
     enter_store(install, store);
     SR_TRY(audit_rows(install, err));
     /* Hiding or showing a subject writes its values again, which would save them from a purge. */
     SR_TRY(sr_control_install_purges(install, err));
+    SR_TRY(sr_control_delete_decided(install, err));
     SR_TRY(sr_control_install_subjects(install, keys, err));
     SR_TRY(sr_control_install_indexes(install, err));
     SR_TRY(store_rows(install, newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(PURGE)),

@@ -12,7 +12,7 @@
  * the retention for that, and step 3 needs its subject keys.
  *
  * The state is changed by the code that applies commands, so it stays valid. An installed row keeps
- * its original stamp: it is not this cluster's change. Without newer rows, nothing is changed.
+ * its original stamp: it is not this cluster's change.
  *
  * For a store without threads. The functions block. After a failure, discard the store. A promotion
  * runs the same steps in apply (install_command.h).
@@ -45,6 +45,11 @@ struct sr_keys_point {
     uint64_t index;
 };
 
+struct sr_keys_doubts {
+    bool are_incomplete; /* some or all of their pages are lost */
+    bool are_distrusted; /* a compromised member may have written them */
+};
+
 struct sr_control_install;
 
 /* @store must be flushed. @rows is a merged list, which may be empty. It and @origin are borrowed
@@ -62,11 +67,12 @@ int sr_control_install_select_after_keys(struct sr_control_install *install, str
  */
 int sr_control_install_select_purges(struct sr_control_install *install, struct sr_store *store,
                                      int64_t revision, struct sr_err *err);
-/* For a restore that has lost subject keys, which also show who is hidden or erased. Also selects
- * the store's own rows of the subjects that the remaining keys do not know. Call it after those are
- * imported, and before step 3. Fails as sr_control_read. */
-int sr_control_install_select_unknown(struct sr_control_install *install, struct sr_store *store,
-                                      struct sr_err *err);
+/* The subject keys of a restore also show who is hidden or erased. If there are @doubts about them,
+ * this also selects the store's own rows of the subjects that they do not know, or that they
+ * wrongly hide or show. Call it after they are imported, and before step 3. Fails as
+ * sr_control_read. */
+int sr_control_install_override_keys(struct sr_control_install *install, struct sr_store *store,
+                                     struct sr_keys_doubts doubts, struct sr_err *err);
 /* The next two take the store again, because a restore reopens it. They flush it. SR_LIMIT: the
  * merged users or indexes exceed their limit. SR_CORRUPT, SR_FORMAT: a row is invalid.
  * Other errors are the store's. */

@@ -113,6 +113,9 @@ int sr_control_install_indexes(struct sr_control_install *install, struct sr_err
 int sr_control_find_purged(struct sr_control_install *install, struct sr_buf *out,
                            struct sr_err *err);
 int sr_control_install_purges(struct sr_control_install *install, struct sr_err *err);
+/* Deletes each current value that a decided purge covers. Its history stays until that purge is
+ * witnessed, but hiding or showing its subject meanwhile would copy the value out of the scope. */
+int sr_control_delete_decided(struct sr_control_install *install, struct sr_err *err);
 
 /* ---- install_subjects.c ---- */
 

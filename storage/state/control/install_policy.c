@@ -194,10 +194,10 @@ static bool still_applies(const struct sr_control_install *install,
     case SR_ACTION_KIND(DROP_INDEX):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
                                      sr_bytes_of(action->drop_index));
-    case SR_ACTION_KIND(PURGE):
-        return true;              /* records have no rows */
+    case SR_ACTION_KIND(PURGE): /* records have no rows */
+    case SR_ACTION_KIND(MERGE): /* the changes that it has carried over are earlier rows */
+        return true;
     case SR_ACTION_KIND(DISCARD): /* this cluster may lack what the requester had */
-    case SR_ACTION_KIND(MERGE):
     default:
         break;
     }

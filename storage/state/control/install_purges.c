@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "proto/internal_key.h"
+#include "proto/pending_action.h"
 #include "storage/audit/key_list.h"
 #include "storage/state/control/install_internal.h"
 #include "storage/state/policy/purge.h"
@@ -174,6 +175,38 @@ int sr_control_install_purges(struct sr_control_install *install, struct sr_err 
         for (size_t i = 0; i < of_key.count; i++) {
             SR_TRY(repeat(install, of_key.list[i].row, key, err));
             SR_TRY(sr_control_install_flush_if_full(install, err));
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Decided purges ---- */
+
+static int delete_if_covered(struct sr_control_install *install,
+                             const Strongroom__V1__PendingPurge *purge, struct sr_err *err)
+{
+    struct sr_store *store = install->store;
+    struct sr_change change = sr_change_begin(store, store->apply_context->hash);
+    struct sr_bytes key = sr_bytes_from(purge->key);
+    struct sr_purge_plan plan;
+    SR_TRY(sr_purge_plan(change.view, key, purge->scope, &plan, err));
+    if (!plan.deletes || sr_hold_of(sr_control_current_holds(install), key) != NULL) {
+        return SR_OK;
+    }
+    SR_TRY(sr_change_delete_keys(&change, &key, 1, err));
+    SR_TRY(sr_change_end(&change, err));
+    SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
+    sr_audit_keys_add(&keys, SR_AUDIT_DELETE, key, (struct sr_bytes){0});
+    return sr_audit_record_deletion(store, install->origin, "purged", sr_buf_bytes(&keys), err);
+}
+
+int sr_control_delete_decided(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *state =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    for (size_t i = 0; i < state->n_pending; i++) {
+        if (sr_action_is_decided(state->pending[i])) {
+            SR_TRY(delete_if_covered(install, state->pending[i]->purge, err));
         }
     }
     return SR_OK;

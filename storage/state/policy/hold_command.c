@@ -11,6 +11,7 @@
 #include "proto/internal_key.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/policy/step_internal.h"
 
 enum sr_api_error sr_hold_check_request(struct sr_bytes name, const char *reason)
@@ -145,6 +146,9 @@ static enum sr_api_error check_release(const struct sr_policy_step *step,
 int sr_hold_carry_out_release(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
 {
     step->error = check_release(step, action->release_hold);
+    if (step->error == SR_API_NONE && sr_apply_may_lack_holds(step->store)) {
+        step->error = SR_API_REMAINDER_UNREAD; /* it may have renewed the hold for another case */
+    }
     if (step->error == SR_API_NONE) {
         sr_retention_release(&step->retention, &step->next,
                              sr_bytes_from(action->release_hold->subject));

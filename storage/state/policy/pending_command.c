@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "proto/generation.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/policy/discard.h"
 #include "storage/state/policy/hold_command.h"
@@ -111,14 +112,28 @@ static int advance_erasures(struct sr_policy_step *step, uint64_t elapsed_ms)
                       : SR_OK;
 }
 
-/* Returns the oldest action that is due, or NULL. A purge stays pending while a legal hold may be
- * unknown. It must not delay later actions, one of which may discard that remainder. */
+/* Whether an unread remainder can have a reason not to carry out @action: a legal hold, the renewal
+ * of one, or the cancellation of an action that this cluster has inherited. */
+static bool depends_on_remainders(const struct sr_policy_step *step,
+                                  const Strongroom__V1__PendingAction *action)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(step->store, SR_SYSTEM_MEMBERSHIP);
+    Strongroom__Generation generation =
+        sr_generation_of(membership, membership->lineage, step->store->options.cluster_id);
+    return action->kind_case == SR_ACTION_KIND(PURGE) ||
+           action->kind_case == SR_ACTION_KIND(RELEASE_HOLD) ||
+           (action->kind_case != SR_ACTION_KIND(MERGE) && action->time_ms < generation.start_ms);
+}
+
+/* Returns the oldest action that is due, or NULL. One that waits for a remainder must not delay
+ * later actions, one of which may merge or discard that remainder. */
 static Strongroom__V1__PendingAction *find_due(const struct sr_policy_step *step)
 {
     for (size_t i = 0; i < step->next.n_pending; i++) {
         Strongroom__V1__PendingAction *action = step->next.pending[i];
         if (action->elapsed_ms == action->grace_period_ms && !sr_action_is_decided(action) &&
-            (action->kind_case != SR_ACTION_KIND(PURGE) || !sr_apply_may_lack_holds(step->store))) {
+            !(depends_on_remainders(step, action) && sr_apply_may_lack_holds(step->store))) {
             return action;
         }
     }

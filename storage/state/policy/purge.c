@@ -44,6 +44,16 @@ bool sr_purge_scope_covers(const Strongroom__V1__PurgeScope *scope,
     return revision > 0 && revision < scope->revision && version->time_ms <= scope->time_ms;
 }
 
+bool sr_purge_scope_is_lost(const Strongroom__V1__PurgeScope *scope, const struct sr_store *store)
+{
+    const struct sr_gap *gaps = store->apply.timeline.gaps;
+    bool is_lost = false;
+    for (size_t i = 0; i < SR_GAPS_MAX && gaps[i].until > 0; i++) {
+        is_lost = is_lost || (scope->revision > gaps[i].after && scope->revision < gaps[i].until);
+    }
+    return is_lost;
+}
+
 /* ---- Versions ---- */
 
 /* SR_NOT_FOUND, without @err: there is none. */

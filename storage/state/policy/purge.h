@@ -31,6 +31,9 @@ bool sr_purge_scope_is_valid(const Strongroom__V1__PurgeScope *scope);
 bool sr_purge_scope_covers(const Strongroom__V1__PurgeScope *scope,
                            const struct sr_version *version);
 
+/* Whether the first kept version is among the revisions that a takeover has skipped in @store. */
+bool sr_purge_scope_is_lost(const Strongroom__V1__PurgeScope *scope, const struct sr_store *store);
+
 /* Sets @ret to the newest version of @key up to @revision, which may be a tombstone. It is zeroed
  * if there is none, or if it is compacted, even if this member has not removed it yet. */
 int sr_purge_find_version(struct sr_view *view, struct sr_bytes key, int64_t revision,

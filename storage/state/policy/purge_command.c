@@ -93,11 +93,12 @@ static int decide(struct sr_policy_step *step, Strongroom__V1__PendingAction *ac
         return SR_OK;
     }
     /* A takeover has kept the request, but lost the version that it was to keep. No cluster has
-     * decided to remove the value that is current instead, so that one stays. */
-    Strongroom__V1__PurgeScope *scope = action->purge->scope;
-    if (sr_purge_scope_covers(scope, &newest)) {
-        scope->revision = newest.mod_revision;
-        scope->time_ms = newest.time_ms;
+     * decided to remove the value that is current instead, and a purge without it would be false.
+     */
+    if (sr_purge_scope_covers(action->purge->scope, &newest) ||
+        sr_purge_scope_is_lost(action->purge->scope, step->store)) {
+        step->error = SR_API_PURGE_OUTDATED;
+        return SR_OK;
     }
     action->purge->is_decided = true;
     step->awaits_witnesses = may_have_witnesses(step->store);

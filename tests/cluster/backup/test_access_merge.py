@@ -11,7 +11,7 @@ import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.purges import confirm, request_purge
-from harness.backup.remainders import superseded, targets, wait_remainder
+from harness.backup.remainders import MAY_LACK_HOLDS, superseded, targets, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
 from harness.backup.witnesses import unwitnessed
@@ -53,6 +53,13 @@ def accept(site, cluster, rejected, *options):
     return done
 
 
+def confirm_all(cluster, *kinds):
+    for kind in kinds:
+        for action in cli_json(cluster, "pending", "list"):
+            if action["kind"] == kind:
+                cluster.change_access("pending", "confirm", str(action["id"]), client="root")
+
+
 def trust(cluster, other):
     """Makes the cluster accept the certificates of the other one's CA too."""
     with open(cluster.pki.path("ca.crt"), "ab") as cas:
@@ -70,6 +77,7 @@ def miss(site, change, prepare=lambda spare: None):
     shutil.rmtree(site.target)
     stale.rename(site.target)
     new = site.spare()
+    new.pki.client("root")
     prepare(new)
     with unreachable(site.path / "second"):
         done = accept_losses(site.restore_on(new), UNREACHABLE_TARGET)
@@ -168,7 +176,6 @@ def test_erasures_and_revocations_wait_until_a_second_administrator_confirms_the
         reload(site.first, {"client.tls.crl": old.pki.path("ca.crl")})
         old.wait_revoked()
     new = miss(site, revoke, lambda spare: trust(spare, site.cluster))
-    new.pki.client("root")
 
     def connects():
         return new.strongroom("get", "mark", "--cert", site.cluster.pki.path("stolen.crt"), "--key",
@@ -230,6 +237,76 @@ def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_a
     rejected = merge(site, new)
     assert (texts(rejected), texts(rejected, "not_merged")) == (["delete user leaver", "release hold on person/1/"],
                                                                 ["new user intruder"])
+
+
+def test_a_distrusted_cluster_does_not_decide_who_is_hidden(site):
+    """Its subject keys are later than the restored point, and also show that."""
+    run(site.cluster, "hold place person/3/ --reason case")
+    hide(site.cluster, 1)
+    back_up_changes(site.cluster)
+    point, old = str(site.cluster.revision()), site.first.stored_cluster_id()
+    run(site.cluster, "put bed/7 taken", "pending cancel person/1/ --reason forged", "hold release person/3/ --reason forged")
+    confirm_all(site.cluster, "release")
+    hide(site.cluster, 2)
+    hide(site.cluster, 3)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    new = site.spare()
+    assert accept_losses(site.restore_on(new, "--at", point, "--distrust", old), "is distrusted").returncode == 0
+    new.start()
+    assert (hidden(new), readable(new)) == ([1], [2, 3, 4])
+    back_up_changes(new)
+    wait_remainder(new, old, "second")
+    assert {"cancel erasure of person/1/", "request erasure of person/2/"} < set(texts(merge(site, new)))
+
+
+def test_no_hold_is_released_beside_an_unread_remainder_even_at_a_dropped_target(site):
+    run(site.cluster, "hold place person/1/ --reason case-1", "hold release person/1/ --reason closed")
+    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case-2", client="root"))
+    [release] = cli_json(new, "pending", "list")
+    confirmation = ("pending", "confirm", str(release["id"]))
+    assert MAY_LACK_HOLDS in new.strongroom(*confirmation, client="root", check=False).stderr
+    new.apply_policy({"backup.targets": site.first.backup["targets"][:1]})
+    confirm_all(new, "policy")
+    assert MAY_LACK_HOLDS in new.strongroom(*confirmation, client="root", check=False).stderr
+    assert MAY_LACK_HOLDS in new.strongroom("backup", "remove-target", "second", check=False).stderr
+    assert holds(new) == ["person/1/"]
+
+
+def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_release(site):
+    run(site.cluster, "user add leaver --no-password", "put staff/1/notes a", "put staff/2/notes b", "hold place person/1/ --reason case")
+
+    def change(old):
+        old.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
+        run(old, "hold release person/1/ --reason closed", "user delete leaver")
+        confirm_all(old, "policy", "release")
+        erase(old, 1)
+        run(old, "hold place staff/1/ --reason case", "erase staff/2/ --reason request --yes")
+    new = miss(site, change)
+
+    def merge_and_fail(text):
+        failed = merge(site, new, "--accept", re.search(r"--accept ([0-9a-f]+)", merge(site, new).stderr)[1])
+        assert failed.returncode == 1 and text in failed.stderr, failed.stdout + failed.stderr
+    merge_and_fail("2 holds and erasures need a subject pattern")
+    assert (users(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == ([], ["policy"])
+    confirm_all(new, "policy")
+    merge_and_fail("has rejected 1 of the changes")
+    confirm_all(new, "merge", "release")
+    accept(site, new, merge(site, new))
+    assert (holds(new), hidden(new), readable(new)) == (["staff/1/"], [1, 2], [2, 3, 4])
+
+
+def test_a_restore_keeps_a_pending_merge(site):
+    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case"))
+    point = str(new.revision())
+    new.put("bed/7", "taken")
+    accept(site, new, merge(site, new))
+    back_up_changes(new)
+    new.nodes[0].kill()
+    third = site.spare()
+    assert site.restore_on(third, "--at", point).returncode == 0
+    third.start()
+    assert [action["kind"] for action in cli_json(third, "pending", "list")] == ["merge"]
 
 
 def test_another_recovery_key_merges_nothing(site):

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from harness.audit import cluster as audited
-from harness.backup.access import back_up_changes, run
+from harness.backup.access import back_up_changes, hide, run
 from harness.backup.purges import KEY, RETENTION, confirm, request_purge, values
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
@@ -135,6 +135,44 @@ def test_a_restore_that_has_only_the_decision_carries_it_out(site):
     new, _ = restore(site, point)
     wait_purged(new)
     assert values(new) == []
+
+
+def test_a_request_fails_after_a_restore_to_before_the_correction(site):
+    start(site)
+    point = site.cluster.revision()
+    run(site.cluster, f"put {KEY} correct")
+    request_purge(site.cluster)
+    back_up_changes(site.cluster)
+    site.first.kill()
+    new, _ = restore(site, point)
+    new.pki.client("root")
+    [action] = cli_json(new, "pending", "list")
+    assert "has undone the correction" in confirm(new, action["id"], check=False).stderr
+    run(new, f"put {KEY} correct")
+    confirm(new, request_purge(new))
+    assert values(new) == ["correct"]
+
+
+def test_a_cancellation_does_not_copy_a_value_out_of_a_decided_purge(site):
+    cluster, node = site.cluster, site.first
+    second = site.add_target("second")
+    start(site)
+    hide(cluster, 1)
+    assert node.stop() == 0
+    stale = RecoverySource(node)
+    stale.data_dir = shutil.copytree(node.data_dir, site.path / "stale")
+    backdate(stale.data_dir)
+    cluster.start()
+    run(cluster, "pending cancel person/1/ --reason mistake", f"put {KEY} correct")
+    with unreachable(second):
+        decide_unwitnessed(cluster, "second")
+        back_up_changes(cluster, slice(0, 1))
+        node.kill()
+    move(node, "recovered")
+    assert accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key), LATER_BACKUPS).returncode == 0
+    cluster.start()
+    wait_purged(cluster)
+    assert values(cluster) == []
 
 
 def test_a_recovery_from_a_stale_disk_repeats_a_purge_unless_there_is_a_hold(site):

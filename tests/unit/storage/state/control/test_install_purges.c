@@ -118,7 +118,7 @@ static void a_hold_prevents_the_purge_of_another_cluster(void **state)
     assert_int_equal(live_records("p/1/a"), 1);
 }
 
-static void an_inherited_request_deletes_no_current_value(void **state)
+static void an_inherited_request_fails_without_the_version_that_it_keeps(void **state)
 {
     (void)state;
     int64_t misfiled = write_both(PURGED);
@@ -128,7 +128,7 @@ static void an_inherited_request_deletes_no_current_value(void **state)
     merge_other();
     applied(&own, policy_elapse(0));
     applied(&own, policy_elapse(100));
-    assert_false(has_version(&own, PURGED, misfiled));
+    assert_true(has_version(&own, PURGED, misfiled));
     assert_true(has_version(&own, PURGED, current));
     assert_int_equal(live_records(PURGED), 1);
 }
@@ -196,7 +196,7 @@ int main(void)
         TEST(a_purge_keeps_what_another_cluster_has_written_at_lower_revisions),
         TEST(and_what_was_written_later_with_a_reused_revision),
         TEST(a_hold_prevents_the_purge_of_another_cluster),
-        TEST(an_inherited_request_deletes_no_current_value),
+        TEST(an_inherited_request_fails_without_the_version_that_it_keeps),
         TEST(with_a_witness_only_the_leader_finishes_a_decided_purge),
         TEST(a_hold_or_a_cancellation_stops_a_decided_purge),
         TEST(a_promotion_repeats_the_purge_of_a_deleted_record),
