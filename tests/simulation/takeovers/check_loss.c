@@ -99,7 +99,9 @@ static uint64_t writes_without_key(const struct cluster *cluster)
     bool lacks_keys = has_loss(cluster->run, "have no key", "");
     uint64_t writes = 0;
     for (unsigned i = 0; i < history.subject_count; i++) {
-        if (lacks_keys || cluster->snapshots[0].facts[FACT_ERASED + i]->value) {
+        /* Another cluster's hold keeps the key, but not the records that the source has deleted. */
+        bool is_contested = history_was_true(FACT_ERASED + i) && history_was_true(FACT_HELD + i);
+        if (lacks_keys || is_contested || cluster->snapshots[0].facts[FACT_ERASED + i]->value) {
             writes |= history.subjects[i].writes;
         }
     }
