@@ -200,7 +200,12 @@ static void read_target(struct takeover *takeover, struct takeover_target *targe
         source.cluster_id = parent->generation.cluster_id;
         source.skipped_index = parent->has_rows ? parent->index : 0;
         source.reached_index = parent->index;
-        fetch(takeover, add_read(takeover, &source, target->settings.url), &takeover->control_rows);
+        struct takeover_read *read = add_read(takeover, &source, target->settings.url);
+        fetch(takeover, read, &takeover->control_rows);
+        /* A backup that has arrived since the survey is a loss too, and step 7 will not see it. */
+        if (read->fetched.revision > target->newest_revision) {
+            target->newest_revision = read->fetched.revision;
+        }
     }
     target->has_parent_rows = true;
     source.skipped_index = source.reached_index = 0;
