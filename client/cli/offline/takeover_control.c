@@ -274,7 +274,8 @@ static int read_later(struct takeover *takeover, struct takeover_read *read, str
     }
     fetch(takeover, read, &takeover->later_rows);
     /* The loss of a running cluster covers its later writes. Any other was thought to be down. */
-    if (read->fetched.revision > before.revision && before.digest_count > 0 &&
+    bool was_known = before.digest_count > 0 || before.last_full == 0; /* read, or there was none */
+    if (read->fetched.revision > before.revision && was_known &&
         read->source.cluster_id != takeover->running_cluster_id) {
         return sr_err_set(err, SR_REJECTED, "%s has meanwhile received later writes", read->url);
     }
