@@ -82,7 +82,9 @@ static void choose_restore(struct takeover_run *run)
     if (world_chance(2)) {
         const struct backup *backup = choose_backup(run->target, true);
         run->cluster_id = backup->cluster->generation.cluster_id;
-        run->at_revision = world_chance(3) ? backup->snapshot->revision : 0;
+        /* A cluster without the documents could purge one unnoticed by the history. */
+        bool has_documents = backup->snapshot->writes != 0;
+        run->at_revision = world_chance(3) && has_documents ? backup->snapshot->revision : 0;
     }
 }
 
