@@ -34,10 +34,13 @@ static struct sr_subject_info info_of(const struct sr_control_install *install,
 }
 
 /* A restore gets the subject keys separately, and they are stored more often than backups. They
- * show the state of each subject as of their own log entry, which can be later than the row. */
+ * show the state of each subject as of their own log entry, which can be later than the row. A row
+ * without a time was itself derived from subject keys, and its stamp is too low to show whose
+ * (from_keys.h). */
 static bool is_in_keys(const struct sr_control_row *row, struct sr_keys_point keys)
 {
-    return row->stamp.cluster_id == keys.cluster_id && row->stamp.index <= keys.index;
+    return row->time_ms != 0 && row->stamp.cluster_id == keys.cluster_id &&
+           row->stamp.index <= keys.index;
 }
 
 /* ---- Commands ---- */

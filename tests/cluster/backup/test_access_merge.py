@@ -164,7 +164,7 @@ def test_the_release_of_a_hold_waits_for_the_grace_period(site):
         run(old, f"pending confirm {action['id']} --reason checked", client="root")
     new = miss(site, release)
     assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/"]
-    assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (["person/1/"], ["release", "merge"])
+    assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (["person/1/"], ["merge", "release"])
     assert texts(merge(site, new)) == []
 
 

@@ -536,7 +536,9 @@ static void subject_keys_that_are_later_than_a_row_override_it(void **state)
 {
     (void)state;
     put_record(&own, "p/1/a");
-    applied(&other, hide("p/1/"));
+    Strongroom__Command *request = hide("p/1/");
+    request->wall_ms = 1000; /* a row without a time counts as derived from subject keys */
+    applied(&other, request);
     LIST rows = rows_of(&other);
     install_rows(&own, &rows,
                  (struct sr_keys_point){FIXTURE_CLUSTER, sr_store_applied_index(other.store)});
