@@ -616,14 +616,7 @@ static int confirm_losses(void *arg, const struct sr_stage_result *result, struc
         check_successor_keys(restore, &restore->takeover.losses);
     }
     restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
-    if (takeover_distrusts(&restore->takeover, result->keys_head.cluster_id) &&
-        result->staged.erased > 0) {
-        losses_add(losses, "older subject keys may still have them",
-                   "%" PRIu64
-                   " records are not restored, because the subject keys of the distrusted "
-                   "cluster show them as erased",
-                   result->staged.erased);
-    }
+    restore_list_distrusted_erasures(losses, &restore->takeover, result);
     return restore->rehearsal_ms != 0
                ? losses_get_consent_as(losses, &rehearsal, restore->accepted, err)
                : losses_get_consent(losses, restore->accepted, err);

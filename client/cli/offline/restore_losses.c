@@ -123,3 +123,14 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
     }
     return is_corrupt || result->staged.keyless > 0;
 }
+
+void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,
+                                      const struct sr_stage_result *result)
+{
+    if (takeover_distrusts(takeover, result->keys_head.cluster_id) && result->staged.erased > 0) {
+        losses_add(losses, NULL,
+                   "%" PRIu64 " records are not restored, because the subject keys of the "
+                   "distrusted cluster show them as erased",
+                   result->staged.erased);
+    }
+}

@@ -27,5 +27,8 @@ void restore_list_unsigned_cluster(struct takeover *takeover, const struct sourc
                                    const struct sr_plan *plan);
 /* Adds the losses of the subject keys with which @result was built. Returns whether it has any. */
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result);
+/* Adds a loss if those keys are of a distrusted cluster, and have erased any record of @result. */
+void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,
+                                      const struct sr_stage_result *result);
 
 #endif

@@ -171,6 +171,8 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     struct sr_keys_point none = {0};
     struct sr_keys_doubts doubts = {
         .are_incomplete = result.keys_corruption.lacks_pages || result.keys_corruption.is_total,
+        .may_be_behind =
+            result.keys_corruption.is_stale || point.cluster_id != stage->plan->cluster_id,
         .are_distrusted = sr_subject_source_distrusts(&source, point.cluster_id)};
     /* The erasures up to that point are not repeated, but doubtful keys may not show them. */
     stage->staged.keys_point = doubts.are_incomplete || doubts.are_distrusted ? none : point;

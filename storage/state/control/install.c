@@ -104,18 +104,19 @@ static void select_unknown(struct sr_control_install *install, struct sr_subject
     }
 }
 
-/* Adds a row for each subject that only the keys, or only the rows, show as hidden. */
+/* Adds the row of each subject that only the keys, or only the rows, show as hidden. A subject that
+ * has no row stays hidden, unless @are_distrusted. */
 static void select_disputed(struct sr_control_install *install, struct sr_subjects *table,
-                            const struct sr_control_index *stored)
+                            const struct sr_control_index *stored, bool are_distrusted)
 {
     for (uint32_t number = 0; number < sr_subjects_point(table).rows; number++) {
         struct sr_subject_info info = sr_subjects_row_info(table, number);
         struct sr_control_row absent = {.id = {SR_CONTROL_KIND(HIDDEN)}, .stamp.index = 1};
         sr_subjects_row_id(table, number, absent.id + 1);
         const struct sr_control_row *row = sr_control_index_find(stored, absent.id);
-        row = row != NULL ? row : &absent;
+        row = row == NULL && are_distrusted ? &absent : row;
         bool is_gone = info.erased != 0 && !info.has_key && !info.is_hidden;
-        if ((row->value.size > 0) != info.is_hidden && !is_gone) {
+        if (row != NULL && (row->value.size > 0) != info.is_hidden && !is_gone) {
             sr_control_row_pack(row, &install->newer_list);
         }
     }
@@ -126,7 +127,7 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
-    if (!doubts.are_incomplete && !doubts.are_distrusted) {
+    if (!doubts.are_incomplete && !doubts.may_be_behind && !doubts.are_distrusted) {
         return SR_OK;
     }
     SR_TRY(sr_view_open(store, &view, err));
@@ -136,8 +137,8 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
     if (doubts.are_incomplete) {
         select_unknown(install, store->subjects, &stored);
     }
-    if (doubts.are_distrusted) {
-        select_disputed(install, store->subjects, &stored);
+    if (doubts.may_be_behind || doubts.are_distrusted) {
+        select_disputed(install, store->subjects, &stored, doubts.are_distrusted);
     }
     sr_control_index_close(&stored);
     if (install->own_list.size == 0) { /* there were no other sources, so it was not read */

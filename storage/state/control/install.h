@@ -47,6 +47,7 @@ struct sr_keys_point {
 
 struct sr_keys_doubts {
     bool are_incomplete; /* some or all of their pages are lost */
+    bool may_be_behind;  /* they are older than the records, or of another cluster */
     bool are_distrusted; /* a compromised member may have written them */
 };
 
