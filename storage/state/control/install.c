@@ -134,7 +134,7 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
     SR_TRY(sr_control_read(view, 0, &list, err));
     drop_indexes(install);
     struct sr_control_index stored = sr_control_index_of(sr_buf_bytes(&list));
-    if (doubts.are_incomplete) {
+    if (doubts.are_incomplete || doubts.may_be_behind) {
         select_unknown(install, store->subjects, &stored);
     }
     if (doubts.may_be_behind || doubts.are_distrusted) {
