@@ -16,11 +16,14 @@ write access      test_takeover.py::test_a_forged_announcement_raises_an_alert_a
                   test_takeover.py::test_with_too_many_announcements_nothing_is_witnessed_and_a_takeover_lists_a_loss
                   test_takeover_losses.py::test_forged_heartbeats_do_not_block_two_keys_of_the_policy
                   test_takeover_merge.py::test_the_backups_of_an_unrelated_cluster_add_no_user
+forged changes    test_access_merge.py::test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed
+                  test_access_merge.py::test_a_distrusted_cluster_does_not_decide_who_is_hidden
 stolen key        test_takeover.py::test_a_key_that_the_policy_does_not_list_stops_nothing
                   test_takeover_losses.py::test_one_key_cannot_replace_a_running_cluster
 failover          tests/unit/node/backup/takeover/test_fence.c::only_a_successor_with_the_clusters_own_key_stops_it
                   ../failover/test_decision.py::test_only_an_operators_signature_stops_the_cluster
 replaced CA       test_takeover.py::test_an_old_quorum_that_is_powered_on_accepts_no_write, whose spare machine has another CA
+                  test_takeover.py::test_a_restore_supersedes_a_later_promotion_that_has_not_seen_it
 """
 
 import json
@@ -177,8 +180,8 @@ def announce_with_a_copy(site, *expected_losses):
     """Restores from a copy of the target, which shows no running cluster. Then stores only the new announcement at the real target,
     as an attacker with the recovery key could."""
     assert site.first.stop() == 0
-    with unreachable(site.target):
-        shutil.copytree(site.path / "hidden", site.target)
+    with unreachable(site.target) as real:
+        shutil.copytree(real, site.target)
         done = site.restore_on(site.spare())
         assert_succeeded(accept_losses(done, *expected_losses) if expected_losses else done)
         copy = site.target.rename(site.path / "copy")
