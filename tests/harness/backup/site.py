@@ -87,5 +87,5 @@ class Site(BackedUpCluster):
 @contextlib.contextmanager
 def unreachable(target):
     hidden = target.rename(target.with_name(f"{target.name}.hidden"))
-    yield
+    yield hidden
     hidden.rename(target)

@@ -6,7 +6,21 @@
 #include <stdio.h>
 
 #include "storage/backup/key_page.h"
+#include "storage/state/backup/remainder.h"
 #include "tests/simulation/world.h"
+#include "tests/wrap.h"
+
+/* The model derives the state from the log alone, and has no catalog. So it cannot know that an
+ * unread remainder rejects an erasure. The takeover simulation checks that rule. */
+WRAP(bool, sr_backup_may_lack_holds,
+     (const Strongroom__Membership *membership, const Strongroom__BackupCatalog *catalog,
+      const struct sr_config_backup *backup))
+{
+    (void)membership;
+    (void)catalog;
+    (void)backup;
+    return false;
+}
 
 static ProtobufCBinaryData subject_of(unsigned number, char text[MODEL_KEY_BYTES])
 {
