@@ -413,7 +413,7 @@ const struct command erase_commands[] = {
         "still have a destroyed key, the former key holders, and the backups with readable copies.",
         REMOTE_OPTIONS),
     COMMAND(
-        "erase due", "", run_due, "list or erase the subjects whose retention has ended",
+        "erase due", "", run_due, "list or erase the subjects whose retention has expired",
         "Lists the subjects whose last write is older than their storage.retention. With "
         "--reason, also erases them, as `strongroom erase` does.",
         OPTIONS(OPTION("--reason TEXT", "erase them, and record this permanently in the audit log"),

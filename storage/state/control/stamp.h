@@ -34,7 +34,7 @@ void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJEC
                               const char *pattern);
 
 /* Records that the versions of @key in @scope were purged. Call it after the revision of the purge
- * has ended, because a restore to an earlier revision selects the row by that. */
+ * is complete, because a restore to an earlier revision selects the row by that. */
 void sr_control_stamp_purge(struct sr_store *store, struct sr_bytes key,
                             const Strongroom__V1__PurgeScope *scope);
 

@@ -23,7 +23,7 @@
 #define EPOCH_MS    UINT64_C(1800000000000) /* of the wall clocks */
 
 struct thread {
-    struct coroutine *coroutine; /* NULL: it has ended */
+    struct coroutine *coroutine; /* NULL: it has exited */
     struct process *process;
     uint64_t wake_ms;
 };
@@ -61,7 +61,7 @@ void process_sleep(uint64_t ms)
     coroutine_suspend();
 }
 
-/* Removes the threads that have ended, and returns the one that is due first, or NULL. */
+/* Removes the threads that have exited, and returns the one that is due first, or NULL. */
 static struct thread *next_thread(void)
 {
     struct thread *next = NULL;

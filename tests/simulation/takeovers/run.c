@@ -89,7 +89,7 @@ void run_seed(const struct run_options *options, struct run_result *ret)
     *ret = *shared;
     if (status != 0) {
         (void)snprintf(ret->violation, sizeof(ret->violation),
-                       "crash: the run has ended with the wait status %d", status);
+                       "crash: the run has exited with the wait status %d", status);
     }
     sr_check(munmap(shared, sizeof(*shared)) == 0 && sr_tree_remove(dir, NULL) == SR_OK);
 }

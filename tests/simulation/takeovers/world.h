@@ -70,7 +70,7 @@ struct process {
     bool is_dead;
     unsigned steps_left; /* until it crashes; 0: it does not */
     uint64_t started_ms;
-    /* When its last failed or slow request to each target has ended, or will; 0: there was none. */
+    /* When its last failed or slow request to each target returned, or will; 0: there was none. */
     uint64_t troubled_ms[TARGETS];
 };
 
