@@ -88,6 +88,7 @@ audit:
   # Record every write, login, denial, and administrative action. `strongroom cluster init` writes true.
   enabled: false
   # Also record reads of keys with these prefixes, at most 64; "" matches all. Each such read costs a commit.
+  # These keys are protected: even the role root needs a grant for them (docs/operations/users.md).
   read_prefixes: []
   # How long entries are kept. The default is six years.
   retention: 2192d
@@ -122,11 +123,43 @@ auth:
   # How long a node serves users after it last confirmed with a quorum that its permissions are current,
   # 1s to 365d. A node that is cut off serves stale reads, also to a revoked user, for at most this long.
   max_staleness: 15s
+  # One administrator can read one subject without a grant: `strongroom emergency open`.
+  emergency_access:
+    max_duration: 4h # how long it stays open, up to 1d; 0 disables emergency access
+    max_per_day: 3 # how many one administrator can open in 24 hours, 1 to 32
+
+# Users and roles (docs/operations/users.md). Applying the file makes each one that it names exactly as declared,
+# as the commands `strongroom user` and `role` would. `strongroom policy show` does not print them.
+# access:
+#   # Up to 256 users, within the policy's limit of 1024 fields.
+#   users:
+#     - name: care # the name in its certificate
+#       roles: [care] # roles of this file, or the built-in root, audit, privacy-officer, compact, and export
+#       # Whether it may have a password, which `strongroom user passwd` then sets. With false, its password is cleared.
+#       password: false
+#   # Up to 256 roles. Each list has key prefixes, and "" is all keys.
+#   roles:
+#     - name: care # up to 64 bytes
+#       read: [codes/] # its users may read these keys
+#       write: [inbox/] # they may write these
+#       readwrite: [person/] # they may read and write these
+#       erase: [person/] # they may request and cancel the erasure of these subjects
+#       require_attribution: [person/] # their calls on these keys must name an end user and a purpose
+#   # Delete all users and roles that this file does not name, except root.
+#   prune: false
+
+# Indexes that are created unless they exist (docs/modeling-records.md). Only `strongroom index drop` removes one.
+# indexes:
+#   - name: nhs # up to 64 letters, digits, and "-_."
+#     keys: person/*/Patient # the records, with a star for one segment
+#     field: identifier[*].value # the path of the indexed strings or numbers
+#     unique: false # whether a write that gives two records the same value is rejected
 
 # The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
 # (docs/operations/erasure.md).
 erasure:
   # Up to 16 patterns, in which a star matches one segment between slashes. A pattern cannot be removed.
+  # All keys that begin like a pattern, up to its first star, are protected (docs/operations/users.md).
   subjects: [] # such as ["person/*/"]
   # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
   # cluster.administrators confirms. Until then the erasure can be canceled. A policy that weakens protection and

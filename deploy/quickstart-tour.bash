@@ -39,25 +39,19 @@ add_profile() {
         --cert "$dir/pki/$1.crt" --key "$dir/pki/$1.key"
 }
 
-# Creates user $1, with a certificate, a profile, and read and write access to the prefix $2.
-add_user() {
-    strongroom cert create-client "$1" --dir pki
-    strongroom user add "$1" --no-password
-    strongroom role add "$1"
-    strongroom role grant-permission "$1" readwrite "$2" --prefix
-    strongroom user grant-role "$1" "$1"
-    add_profile "$1"
-}
-
 tour_write() {
-    step "Write care records and a letter. The user nurse can read them, but the user billing cannot."
-    check 0 'ready' "strongroom index create nhs --keys 'person/*/Patient' --field nhs --unique"
+    step "Write care records and a letter. The user nurse can read them, but neither billing nor the administrator root can."
+    check 0 'pending confirm 1' "strongroom index create nhs --keys 'person/*/Patient' --field nhs --unique"
+    check 0 'confirmed' 'strongroom pending confirm 1 --profile officer'
     check 0 '' "strongroom put person/4711/Patient '{\"nhs\": 9434765919}' --profile nurse"
     check 0 '' "echo 'Dear Ada' | strongroom blob put person/4711/letter --profile nurse"
     check 0 '' 'strongroom put person/4711/allergy penicillin --profile nurse'
     check 0 '' 'strongroom put person/4712/allergy peanuts --profile nurse'
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
     check 1 'permission denied' 'strongroom get person/4711/allergy --profile billing'
+    check 1 'permission denied' 'strongroom get person/4711/allergy'
+    check 0 '^not in effect yet' 'strongroom user grant-role root nurse'
+    check 0 'canceled' 'strongroom pending cancel 2 --profile officer'
 }
 
 # Writes new keys until tour/stop exists, and lists those that were acknowledged.
@@ -115,7 +109,7 @@ tour_encryption() {
 
 tour_audit() {
     step "Search the audit log for reads and denied reads of the record."
-    check 0 'user=nurse outcome=admitted.*user=billing outcome=PERMISSION_DENIED' \
+    check 0 'user=nurse outcome=admitted.*user=billing outcome=PERMISSION_DENIED.*user=root outcome=PERMISSION_DENIED' \
         "strongroom audit search --key person/4711/allergy --reads | cut -d' ' -f2,4,5,9"
 }
 
@@ -182,7 +176,7 @@ end_tour() {
 }
 
 tour() {
-    local before_erasure
+    local before_erasure name
     ! exists || die "$dir already contains a cluster, which the tour would destroy; choose another --dir"
     want_port_base=${want_port_base:-23890}
     # shellcheck disable=SC2034 # start_cluster reads it
@@ -195,13 +189,13 @@ tour() {
     SECONDS=0
     cd "$dir" || exit
     mkdir tour
-    eval "$(client_env)"
+    eval "$(client_env root)"
     export STRONGROOM_PROFILES=$dir/tour/profiles.json STRONGROOM_TIMEOUT=$ready_within_s
     add_profile officer >/dev/null
-    strongroom cert create-client failover --dir pki >/dev/null
-    add_profile failover >/dev/null
-    add_user nurse person/ >/dev/null
-    add_user billing invoice/ >/dev/null
+    for name in failover nurse billing; do
+        strongroom cert create-client "$name" --dir pki >/dev/null
+        add_profile "$name" >/dev/null
+    done
     print_line "A temporary cluster is running: three nodes in three zones, three standbys in another region, and backups."
     tour_write
     tour_failover

@@ -19,14 +19,14 @@ target_include_directories(sr_proto_generated SYSTEM PUBLIC ${CMAKE_BINARY_DIR})
 target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
 
 strongroom_library(sr_proto
-    SOURCES api_error.c batch.c budgets.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c put_command.c
+    SOURCES access_change.c api_error.c batch.c budgets.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c put_command.c
         subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
 
 # The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.
 include(GNUInstallDirs)
 set(public kv rpc watch authpb auth lock election blob
-    strongroom history erasure subjects audit archive backup_service backup encryption node cluster promotion policy index)
+    strongroom history erasure subjects audit archive backup_service backup encryption node cluster promotion policy index users)
 list(TRANSFORM public APPEND .proto)
 install(FILES ${public} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom/proto)
 if(NOT STRONGROOM_CLIENT_ONLY)

@@ -6,6 +6,8 @@
 #ifndef SR_PROTO_API_ERROR_H
 #define SR_PROTO_API_ERROR_H
 
+#include <stdbool.h>
+
 enum sr_grpc_code {
     SR_GRPC_OK = 0,
     SR_GRPC_CANCELLED = 1,
@@ -154,6 +156,18 @@ enum sr_grpc_code {
       "strongroom: an erasure changed the records during the read: read again")                    \
     X(AUTH_REQUIRED, FAILED_PRECONDITION,                                                          \
       "strongroom: authentication cannot be disabled while auth.required is set")                  \
+    X(ACCESS_PENDING, FAILED_PRECONDITION,                                                         \
+      "strongroom: this change widens access, so it waits for a second administrator or for the "  \
+      "grace period")                                                                              \
+    X(EMERGENCY_DISABLED, FAILED_PRECONDITION,                                                     \
+      "strongroom: emergency access needs authentication, the audit log, and an "                  \
+      "auth.emergency_access.max_duration above 0")                                                \
+    X(EMERGENCY_INVALID, INVALID_ARGUMENT,                                                         \
+      "strongroom: emergency access takes a certificate without a login, a subject of at most "    \
+      "1024 bytes, and at most auth.emergency_access.max_duration")                                \
+    X(TOO_MANY_EMERGENCIES, RESOURCE_EXHAUSTED,                                                    \
+      "strongroom: auth.emergency_access.max_per_day, or 32 for all administrators, is reached")   \
+    X(EMERGENCY_NOT_OPEN, NOT_FOUND, "strongroom: subject: no emergency access to it is open")     \
     X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \
       "strongroom: users, roles, and permissions exceed 768 KiB in total")                         \
     X(USER_NAME_TOO_LONG, INVALID_ARGUMENT,                                                        \
@@ -297,6 +311,13 @@ enum sr_api_error {
 #undef X
         SR_API_ERROR_COUNT
 };
+
+/* Whether apply passes the end of the message for @error in the body of its outcome. */
+static inline bool sr_api_error_has_detail(enum sr_api_error error)
+{
+    return error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE ||
+           error == SR_API_ACCESS_PENDING;
+}
 
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);
 const char *sr_api_error_text(enum sr_api_error error);

@@ -239,7 +239,7 @@
 #define SR_PEERS_MAX (2 * SR_MEMBERS_MAX)
 /* The policy with all its defaults, packed. It fits in a request under any policy. */
 #define SR_POLICY_BYTES_MAX ((size_t)60 * 1024)
-/* Its settings, lists, and sections. The longest lists together have fewer. */
+/* Its settings, lists, and sections. Only a policy with declarations can reach this. */
 #define SR_POLICY_FIELDS_MAX 1024
 /* One compression dictionary, and all of them. They fit in the first chunk of a snapshot. */
 #define SR_DICTIONARY_BYTES_MAX   ((size_t)128 * 1024)
@@ -253,6 +253,12 @@
 #define SR_DICTIONARY_VALUE_BYTES_MAX ((size_t)64 * 1024)
 /* Pending actions other than erasures. At most one of them is a policy. */
 #define SR_PENDING_ACTIONS_MAX 16
+/* A pending change of a user or a role, packed. */
+#define SR_PENDING_ACCESS_BYTES_MAX 4096
+/* Emergency accesses within 24 hours, of all administrators together. */
+#define SR_EMERGENCIES_MAX 32
+/* The subject of an emergency access. */
+#define SR_EMERGENCY_SUBJECT_BYTES_MAX 1024
 /* The patterns of storage.retention. */
 #define SR_RETENTION_RULES_MAX 16
 /* The same, with the removed ones whose history a legal hold or another pattern needs. */

@@ -4,6 +4,8 @@
  */
 #include "proto/pending_action.h"
 
+#include "proto/access_change.h"
+
 struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *action)
 {
     switch (action->kind_case) {
@@ -15,6 +17,10 @@ struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *act
         return (struct sr_action_kind){"merge", "finish the merge of a superseded cluster"};
     case SR_ACTION_KIND(DROP_INDEX):
         return (struct sr_action_kind){"drop", "drop a unique index"};
+    case SR_ACTION_KIND(ACCESS):
+        return (struct sr_action_kind){"access", "widen access"};
+    case SR_ACTION_KIND(CREATE_INDEX):
+        return (struct sr_action_kind){"index", "index protected records"};
     case SR_ACTION_KIND(RELEASE_HOLD):
         return (struct sr_action_kind){"release", "release a legal hold"};
     case SR_ACTION_KIND(PURGE):
@@ -38,6 +44,12 @@ void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         sr_buf_append_text(out, action->drop_index);
+        break;
+    case SR_ACTION_KIND(ACCESS): /* the text has everything but a password's hash */
+        sr_access_change_describe(action->access, out);
+        break;
+    case SR_ACTION_KIND(CREATE_INDEX):
+        sr_buf_append_text(out, action->create_index->name);
         break;
     case SR_ACTION_KIND(RELEASE_HOLD):
         sr_buf_append(out, action->release_hold->subject.data, action->release_hold->subject.len);

@@ -1,7 +1,7 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
-    access/merge_changes.c access/merge_signers.c access/witness.c
+    access/emergency.c access/merge_changes.c access/merge_signers.c access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/operations.c
     audit/report.c audit/report_access.c audit/report_audit.c
     audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
@@ -22,12 +22,12 @@ add_executable(strongroom
     lease/lease.c
     lock/child.c lock/lock.c lock/supervisor.c
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
-    maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
+    maintenance/dev_node.c maintenance/dev_proxy.c
     offline/access_merge.c offline/check.c offline/disk_rows.c offline/takeover_patterns.c
     offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/takeover_hidden.c offline/unseal.c
-    policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
+    policy/access_changes.c policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/consent.c util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c

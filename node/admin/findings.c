@@ -64,6 +64,8 @@ SR_FINDING_KIND(
     "correct the records that `strongroom index list` names, drop the index, and create it again");
 SR_FINDING_KIND(action_pending, SR_NOTICE,
                 "review it with `strongroom pending list`, and confirm or cancel it");
+SR_FINDING_KIND(emergency_access, SR_WARNING,
+                "review it with `strongroom emergency list`, and close it when it is not needed");
 SR_FINDING_KIND(disk_full, SR_CRITICAL, "free disk space; see docs/operations/space.md");
 SR_FINDING_KIND(disk_stalled, SR_CRITICAL, "repair the disk; the node resumes when it responds");
 SR_FINDING_KIND(diverged, SR_CRITICAL,
@@ -261,6 +263,21 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
     }
 }
 
+/* Names no subject, because the status page shows no keys. */
+static void check_emergencies(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    size_t open = 0;
+    for (size_t i = 0; i < state->n_emergencies; i++) {
+        open += state->emergencies[i]->is_open != 0;
+    }
+    if (open > 0) {
+        sr_findings_add(findings, &emergency_access, "",
+                        "administrators can read subjects without a grant; emergency accesses: %zu",
+                        open);
+    }
+}
+
 /* Reports only the first, so that indexes cannot displace other findings. */
 static void check_indexes(const struct sr_admin_options *node, struct sr_findings *findings)
 {
@@ -366,6 +383,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
     check_quorum(node, &view, findings);
     check_members(node, &view, findings);
     check_pending(node, findings);
+    check_emergencies(node, findings);
     check_indexes(node, findings);
     check_node(node, findings);
     check_rollback(node, findings);

@@ -205,16 +205,26 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
     static const char pending[] = "pending_actions";
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     long long discards = 0;
+    long long grants = 0;
     for (size_t i = 0; i < state->n_pending; i++) {
         discards += state->pending[i]->kind_case == SR_ACTION_KIND(DISCARD);
+        grants += state->pending[i]->kind_case == SR_ACTION_KIND(ACCESS);
     }
     sr_exposition_single(page, "policy_version", "Version of the policy that this node follows.",
                          SR_FAMILY_GAUGE,
                          node->reloads != NULL ? (long long)node->reloads->policy_version : 0);
+    sr_exposition_single(page, "access_widened_timestamp_seconds",
+                         "When access to protected keys was last widened; 0 if never.",
+                         SR_FAMILY_GAUGE, (long long)(state->widened_ms / 1000));
+    sr_exposition_single(page, "emergency_accesses",
+                         "Emergency accesses that were opened in the last 24 hours.",
+                         SR_FAMILY_GAUGE, (long long)state->n_emergencies);
     sr_exposition_header(page, pending,
                          "Actions that wait for the grace period or for a second administrator.",
                          SR_FAMILY_GAUGE);
-    sr_exposition_integer(page, pending, "kind=\"policy\"", (long long)state->n_pending - discards);
+    sr_exposition_integer(page, pending, "kind=\"policy\"",
+                          (long long)state->n_pending - discards - grants);
+    sr_exposition_integer(page, pending, "kind=\"access\"", grants);
     sr_exposition_integer(page, pending, "kind=\"discard\"", discards);
     sr_exposition_integer(page, pending, "kind=\"erasure\"",
                           sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects));

@@ -182,8 +182,7 @@ static int compare_permissions(const void *one, const void *other)
 /* Whether the name of a role alone grants a privilege here, which it does not in etcd. */
 static bool is_privileged(const char *role)
 {
-    return strcmp(role, SR_ROLE_AUDIT) == 0 || strcmp(role, SR_ROLE_COMPACT) == 0 ||
-           strcmp(role, "export") == 0;
+    return sr_role_is_built_in(role) && strcmp(role, SR_ROOT) != 0;
 }
 
 static int read_role(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)

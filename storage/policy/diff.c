@@ -22,10 +22,15 @@ struct sr_policy_entry {
 
 /* ---- Listing ---- */
 
+/* A policy is listed to check its size, so this must hold the largest that a source can describe.
+ * Each of its fields yields at most one setting, and the defaults of the fixed keys add the rest.
+ */
+#define SETTINGS_MAX (SR_POLICY_FIELDS_MAX + 512)
+
 static void add(struct sr_policy_settings *settings, const struct sr_config_key *key,
                 const char *path, const char *text, uint64_t number)
 {
-    sr_check(settings->request.n_settings < SR_POLICY_FIELDS_MAX);
+    sr_check(settings->request.n_settings < SETTINGS_MAX);
     struct sr_policy_entry *entry = &settings->entries[settings->request.n_settings];
     *entry = (struct sr_policy_entry){STRONGROOM__V1__POLICY_SETTING__INIT, key, number};
     entry->setting.path = sr_strdup(path);
@@ -84,9 +89,8 @@ static void add_key(struct sr_policy_settings *settings, const struct sr_config_
 void sr_policy_settings_open(struct sr_policy_settings *ret, const struct sr_policy *policy)
 {
     strongroom__v1__policy_apply_request__init(&ret->request);
-    ret->entries = sr_calloc(SR_POLICY_FIELDS_MAX, sizeof(*ret->entries));
-    ret->request.settings =
-        sr_calloc(SR_POLICY_FIELDS_MAX, sizeof(Strongroom__V1__PolicySetting *));
+    ret->entries = sr_calloc(SETTINGS_MAX, sizeof(*ret->entries));
+    ret->request.settings = sr_calloc(SETTINGS_MAX, sizeof(Strongroom__V1__PolicySetting *));
     add_key(ret, &sr_policy_schema, "", (const char *)policy);
 }
 
@@ -202,8 +206,10 @@ enum sr_policy_order sr_policy_compare(const struct sr_policy *from, const struc
                                        sr_policy_each *each, void *arg)
 {
     struct comparison comparison = {.each = each, .arg = arg};
-    sr_policy_settings_open(&comparison.from, from);
-    sr_policy_settings_open(&comparison.to, to);
+    const struct sr_policy stored_from = sr_policy_without_declarations(from);
+    const struct sr_policy stored_to = sr_policy_without_declarations(to);
+    sr_policy_settings_open(&comparison.from, &stored_from);
+    sr_policy_settings_open(&comparison.to, &stored_to);
     for (size_t i = 0; i < comparison.from.request.n_settings; i++) {
         const struct sr_policy_entry *old = &comparison.from.entries[i];
         const struct sr_policy_entry *next = find(&comparison.to, old);

@@ -33,7 +33,7 @@ typedef void sr_policy_each(void *arg, const struct sr_policy_difference *differ
 enum sr_policy_order { SR_POLICY_SAME, SR_POLICY_DIFFERENT, SR_POLICY_WEAKER };
 
 /* Returns how @to relates to @from, and calls @each, unless it is NULL, for every difference. The
- * strings of a difference are valid during that call. */
+ * strings of a difference are valid during that call. Declarations are ignored. */
 enum sr_policy_order sr_policy_compare(const struct sr_policy *from, const struct sr_policy *to,
                                        sr_policy_each *each, void *arg);
 

@@ -110,6 +110,45 @@ static const struct sr_config_key retention_keys[] = {
     {0}};
 #undef OWNER
 
+#define DECLARED_MAX 256 /* users, roles, or prefixes in one list */
+#define PREFIXES(key, member) LIST(key, member, OF_TEXT(0, 1024, NULL), 0, DECLARED_MAX)
+
+#define OWNER struct sr_declared_user
+static const struct sr_config_key user_keys[] = {
+    VALUE("name", name, TEXT, .min = 1, .max = SR_ACTOR_BYTES_MAX, REQUIRED),
+    LIST("roles", roles, OF_TEXT(1, SR_USER_NAME_BYTES_MAX, NULL), 0, DECLARED_MAX),
+    BOOLEAN("password", password),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_declared_role
+static const struct sr_config_key role_keys[] = {
+    VALUE("name", name, TEXT, .min = 1, .max = SR_USER_NAME_BYTES_MAX, REQUIRED),
+    PREFIXES("read", read),
+    PREFIXES("write", write),
+    PREFIXES("readwrite", readwrite),
+    PREFIXES("erase", erase),
+    PREFIXES("require_attribution", require_attribution),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_declared_access
+static const struct sr_config_key access_keys[] = {
+    LIST("users", users, OF_STRUCT(sr_declared_user, user_keys), 0, DECLARED_MAX),
+    LIST("roles", roles, OF_STRUCT(sr_declared_role, role_keys), 0, DECLARED_MAX),
+    BOOLEAN("prune", prune),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_declared_index
+static const struct sr_config_key index_keys[] = {
+    TEXT("name", name, REQUIRED),
+    TEXT("keys", keys, REQUIRED),
+    TEXT("field", field, REQUIRED),
+    BOOLEAN("unique", unique),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
@@ -150,11 +189,17 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("auth.token_idle_timeout", auth.token_idle_timeout_ms, SECOND, 365 * DAY, 15 * MINUTE),
     DURATION("auth.max_staleness", auth.max_staleness_ms, SECOND, 365 * DAY, 15 * SECOND),
     DURATION("auth.token_max_age", auth.token_max_age_ms, SECOND, 365 * DAY, DAY),
+    DURATION("auth.emergency_access.max_duration", auth.emergency_max_duration_ms, 0, DAY, 4 * HOUR, HIGHER),
+    NUMBER("auth.emergency_access.max_per_day", auth.emergency_max_per_day, 1, SR_EMERGENCIES_MAX, 3, HIGHER),
 
     LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX),
     DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
+
+    /* Declarations are compared with the users and indexes, and not with another policy. */
+    OPTIONAL("access", access, OF_STRUCT(sr_declared_access, access_keys)),
+    LIST("indexes", indexes, OF_STRUCT(sr_declared_index, index_keys), 0, SR_INDEXES_MAX),
     {0}};
 /* clang-format on */
 

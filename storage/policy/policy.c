@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/subject.h"
+#include "storage/policy/declarations.h"
 #include "storage/policy/diff.h"
 
 /* ---- Loading ---- */
@@ -30,13 +31,43 @@ static int check_subjects(const struct sr_config_source *source, const struct sr
     return SR_OK;
 }
 
-static size_t packed_size(const struct sr_policy *policy)
+static int reject_too_many_fields(const struct sr_config_source *source, struct sr_err *err)
 {
-    struct sr_policy_settings settings;
+    return sr_config_reject(source, err, "policy", "more than %d fields, with its defaults",
+                            SR_POLICY_FIELDS_MAX);
+}
+
+/* Returns how many fields sr_policy_unpack makes of @request: its settings, and the mappings and
+ * lists that enclose them. */
+static size_t count_fields(const Strongroom__V1__PolicyApplyRequest *request)
+{
+    size_t count = request->n_settings;
+    for (size_t i = 0; i < request->n_settings; i++) {
+        const char *path = request->settings[i]->path;
+        const char *previous = i > 0 ? request->settings[i - 1]->path : "";
+        for (size_t size = 1; path[size] != 0; size++) {
+            count +=
+                (path[size] == '.' || path[size] == '[') && strncmp(path, previous, size + 1) != 0;
+        }
+    }
+    return count;
+}
+
+/* A policy is stored with its defaults. If that form could not be loaded, the state would be
+ * corrupt. */
+static int check_size(const struct sr_config_source *source, const struct sr_policy *policy,
+                      struct sr_err *err)
+{
+    SR_AUTO(sr_policy_settings_close) struct sr_policy_settings settings;
     sr_policy_settings_open(&settings, policy);
-    size_t size = strongroom__v1__policy_apply_request__get_packed_size(&settings.request);
-    sr_policy_settings_close(&settings);
-    return size;
+    if (strongroom__v1__policy_apply_request__get_packed_size(&settings.request) >
+        SR_POLICY_BYTES_MAX) {
+        return sr_config_reject(source, err, "policy", "larger than %zu bytes",
+                                SR_POLICY_BYTES_MAX);
+    }
+    return count_fields(&settings.request) <= SR_POLICY_FIELDS_MAX
+               ? SR_OK
+               : reject_too_many_fields(source, err);
 }
 
 static int validate(const struct sr_config_source *source, const struct sr_policy *policy,
@@ -58,16 +89,16 @@ static int validate(const struct sr_config_source *source, const struct sr_polic
         return sr_config_reject(source, err, "auth.client_certificates",
                                 "can be optional only with auth.required: true");
     }
-    if (packed_size(policy) > SR_POLICY_BYTES_MAX) {
-        return sr_config_reject(source, err, "policy", "larger than %zu bytes",
-                                SR_POLICY_BYTES_MAX);
-    }
-    return SR_OK;
+    SR_TRY(sr_declarations_validate(source, policy, err));
+    return check_size(source, policy, err);
 }
 
 int sr_policy_load(const struct sr_config_source *source, struct sr_policy *ret, struct sr_err *err)
 {
     *ret = (struct sr_policy){0};
+    if (source->field_count > SR_POLICY_FIELDS_MAX) {
+        return reject_too_many_fields(source, err);
+    }
     if (sr_schema_fill(&sr_policy_schema, source, ret, err) != SR_OK) {
         return SR_INVALID;
     }
@@ -154,6 +185,15 @@ void sr_policy_close(struct sr_policy *policy)
 }
 
 /* ---- Queries ---- */
+
+struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy)
+{
+    struct sr_policy stored = *policy;
+    stored.access = NULL;
+    stored.indexes = NULL;
+    stored.indexes_count = 0;
+    return stored;
+}
 
 bool sr_policy_lists(char *const *names, size_t count, const char *name)
 {

@@ -25,6 +25,48 @@ struct sr_retention_rule {
     uint64_t period_ms; /* from a subject's last write until it is due for erasure */
 };
 
+/* A policy file can declare users, roles, and indexes. These declarations are part of a request,
+ * but not of the stored policy: applying them edits the same state as the calls of the Auth and
+ * Index services (decision 0217). */
+
+struct sr_declared_user {
+    char *name;
+    bool password; /* it may have one; otherwise only a certificate authenticates it */
+    char **roles;
+    unsigned roles_count;
+};
+
+/* Each list has key prefixes. */
+struct sr_declared_role {
+    char *name;
+    char **read;
+    unsigned read_count;
+    char **write;
+    unsigned write_count;
+    char **readwrite;
+    unsigned readwrite_count;
+    char **erase;
+    unsigned erase_count;
+    char **require_attribution;
+    unsigned require_attribution_count;
+};
+
+/* The section `access`. */
+struct sr_declared_access {
+    struct sr_declared_user *users;
+    unsigned users_count;
+    struct sr_declared_role *roles;
+    unsigned roles_count;
+    bool prune; /* delete all other users and roles */
+};
+
+struct sr_declared_index {
+    char *name;
+    char *keys;
+    char *field;
+    bool unique;
+};
+
 /* The section `auth` of the policy. */
 struct sr_login_rules {
     bool required;                    /* authentication is always on (decision 0083) */
@@ -33,9 +75,11 @@ struct sr_login_rules {
     unsigned password_min_classes;    /* out of lowercase, uppercase, digits, and others */
     unsigned max_login_attempts;      /* consecutive failures before a lockout; 0: no lockout */
     uint64_t lockout_duration_ms;
-    uint64_t token_idle_timeout_ms; /* an unused token expires after this */
-    uint64_t token_max_age_ms;      /* any token expires after this */
-    uint64_t max_staleness_ms;      /* of the permissions that authorize a call */
+    uint64_t token_idle_timeout_ms;     /* an unused token expires after this */
+    uint64_t token_max_age_ms;          /* any token expires after this */
+    uint64_t max_staleness_ms;          /* of the permissions that authorize a call */
+    uint64_t emergency_max_duration_ms; /* 0: there is no emergency access */
+    unsigned emergency_max_per_day;     /* of one administrator */
 };
 
 struct sr_policy {
@@ -87,6 +131,11 @@ struct sr_policy {
         uint64_t grace_period_ms; /* of all pending actions */
     } erasure;
     struct sr_config_backup *backup; /* NULL: nothing is backed up */
+
+    /* The declarations, which no stored policy has. */
+    struct sr_declared_access *access; /* NULL: none */
+    struct sr_declared_index *indexes;
+    unsigned indexes_count;
 };
 
 /* Describes struct sr_policy. */
@@ -102,6 +151,9 @@ int sr_policy_unpack(Strongroom__V1__PolicySetting *const *settings, size_t coun
 struct sr_policy sr_policy_defaults(void);
 /* Frees what @policy points to, and zeroes it. */
 void sr_policy_close(struct sr_policy *policy);
+
+/* Returns @policy without its declarations. The result borrows from it, and must not be closed. */
+struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy);
 
 /* Whether @name is one of the @count @names. */
 bool sr_policy_lists(char *const *names, size_t count, const char *name);

@@ -188,8 +188,7 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         SR_TRY(sr_audit_execute(store, command->audit, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
-        SR_TRY(sr_users_apply(store, store->apply_context->hash, command->auth, command->wall_ms,
-                              &outcome->error, err));
+        SR_TRY(sr_policy_apply_access(&change, command, reply, &outcome->error, err));
         break;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         SR_TRY(sr_erasure_apply(&change, command->erasure, command->wall_ms, reply, &outcome->error,
@@ -243,11 +242,11 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_access *access = store->apply_context->access;
+    sr_access_follow(access, store);
     *ret_error = sr_policy_admit(store, command);
     if (*ret_error != SR_API_NONE || !sr_users_auth_enabled(store)) {
         return SR_OK;
     }
-    (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);
     *ret_error = sr_access_authorize(access, command);
     if (*ret_error == SR_API_NONE) {
         SR_TRY(sr_lease_access(&store->apply_context->cost, access, command, ret_error, err));
@@ -331,7 +330,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         SR_TRY(sr_subject_result_store(store, &name, command->request_digest, outcome,
                                        reply.too_large, &subjects, err));
     }
-    if (outcome->error == SR_API_INDEX_DUPLICATE || outcome->error == SR_API_INDEX_VALUE) {
+    if (sr_api_error_has_detail(outcome->error)) {
         outcome->body = SR_TAKE(detail); /* the end of the error's text, which is not stored */
     }
     if (reply.too_large) {

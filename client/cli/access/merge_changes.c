@@ -14,20 +14,16 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/hex.h"
 #include "client/cli/auth/auth.h"
+#include "proto/access_change.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
 #include "proto/pending_action.h"
-#include "storage/encryption/aead.h"
 #include "storage/state/control/values.h"
 
 #define POLICY_SERVICE  "/strongroom.v1.Policy/"
 #define ERASURE_SERVICE "/strongroom.v1.Erasure/"
 #define REASON          "merged from a superseded cluster"
-/* The highest auth.password_min_length, and a start that has all four classes of characters. */
-#define PASSWORD_CHARS 128
-#define PASSWORD_START "Xx7-"
 
 /* One row in which the clusters differ. At least one of the values is set. */
 struct difference {
@@ -152,6 +148,13 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         append_name(text, ": ", sr_bytes_of(action->drop_index));
+        break;
+    case SR_ACTION_KIND(CREATE_INDEX):
+        append_name(text, ": ", sr_bytes_of(action->create_index->name));
+        break;
+    case SR_ACTION_KIND(ACCESS):
+        sr_buf_append_text(text, ": ");
+        sr_access_change_describe(action->access, text);
         break;
     case SR_ACTION_KIND(RELEASE_HOLD):
         append_name(text, ": ", sr_bytes_from(action->release_hold->subject));
@@ -289,17 +292,11 @@ static void merge_password(const struct difference *difference)
         list_only(difference);
         return;
     }
-    char password[PASSWORD_CHARS + 1] = PASSWORD_START;
-    uint8_t random[(PASSWORD_CHARS - (sizeof(PASSWORD_START) - 1)) / 2];
-    sr_random_bytes(random, sizeof(random));
-    (void)sr_hex(random, sizeof(random), password + strlen(PASSWORD_START));
-    Etcdserverpb__AuthUserChangePasswordRequest request =
-        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    Strongroom__V1__UserClearPasswordRequest request =
+        STRONGROOM__V1__USER_CLEAR_PASSWORD_REQUEST__INIT;
     request.name = user->name;
-    request.password = password;
-    sr_buf_append_text(add(difference, MERGE_RESTRICT, "replace", AUTH_SERVICE "UserChangePassword",
-                           &request.base),
-                       " with a random one");
+    add(difference, MERGE_RESTRICT, "clear", "/strongroom.v1.Auth/UserClearPassword",
+        &request.base);
 }
 
 static void merge_grant(const struct difference *difference)

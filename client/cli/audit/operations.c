@@ -24,7 +24,7 @@ static const char events[] =
 /* Methods that have an entry of their own name only if they are rejected. */
 static const char denials[] =
     "audit.status,auth.auth_status,auth.role_get,auth.role_list,auth.role_rules,auth.user_get,"
-    "auth.user_list,backup.status,backup.witnesses,erasure.resolve,"
+    "auth.user_list,policy.describe_access,backup.status,backup.witnesses,erasure.resolve,"
     "cluster.member_list,cluster.member_status,election.campaign,"
     "election.leader,election.observe,election.proclaim,election.resign,erasure.query,"
     "erasure.status,failover.attach,failover.decide,failover.detach,failover.promote,"

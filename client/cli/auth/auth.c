@@ -4,23 +4,53 @@
  */
 #include "client/cli/auth/auth.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
 #include "client/cli/access/witness.h"
 
-void auth_call(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
-               const char *done)
+/* Returns the ID at the end of SR_API_ACCESS_PENDING in @text, or 0 for any other error. */
+static uint64_t pending_id_in(const char *text)
 {
-    command_call(ctx, method, REMOTE_CHANGE, request,
-                 &etcdserverpb__auth_enable_response__descriptor);
-    const char *name = ctx->arg_count > 0 ? ctx->args[0] : "authentication";
-    output_result(text_to_json(json_pack("{ss}", "done", done), "name", strongroom_text(name)),
-                  "%s %s\n", name, done);
+    const char *message = sr_api_error_text(SR_API_ACCESS_PENDING);
+    const char *at = strstr(text, message);
+    if (at == NULL) {
+        return 0;
+    }
+    at += strlen(message);
+    return strtoull(at + strcspn(at, "0123456789"), NULL, 10);
+}
+
+enum auth_outcome auth_call(struct command_context *ctx, const char *method,
+                            const ProtobufCMessage *request, const char *done)
+{
+    struct strongroom_bytes name =
+        strongroom_text(ctx->arg_count > 0 ? ctx->args[0] : "authentication");
+    if (sr_remote_call(command_remote(ctx), method, REMOTE_CHANGE, request,
+                       &etcdserverpb__auth_enable_response__descriptor, NULL, &ctx->err) != NULL) {
+        output_result(text_to_json(json_pack("{ss}", "done", done), "name", name), "%s %s\n",
+                      name.data, done);
+        return AUTH_DONE;
+    }
+    uint64_t id = pending_id_in(ctx->err.text);
+    if (id == 0) {
+        return AUTH_FAILED;
+    }
+    output_result(text_to_json(json_pack("{ss sI}", "done", "pending", "pending", (json_int_t)id),
+                               "name", name),
+                  "not in effect yet: it widens access, so it waits for the grace period, or until "
+                  "a second administrator runs `strongroom pending confirm %" PRIu64 "`\n",
+                  id);
+    return AUTH_PENDING;
 }
 
 int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
                 const char *done)
 {
-    auth_call(ctx, method, request, done);
-    return witness_await(&ctx->remote);
+    return auth_call(ctx, method, request, done) == AUTH_FAILED
+               ? sr_remote_fail(&ctx->remote, &ctx->err)
+               : witness_await(&ctx->remote);
 }
 
 int auth_print_names(const char *field, char *const *names, size_t count)

@@ -11,10 +11,12 @@
 
 #define AUTH_SERVICE "/etcdserverpb.Auth/"
 
-/* Calls a @method whose response has only a header, and prints @done. Exits the process on failure.
- */
-void auth_call(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
-               const char *done);
+enum auth_outcome { AUTH_DONE, AUTH_PENDING, AUTH_FAILED };
+
+/* Calls a @method whose response has only a header. Prints @done, or the pending action that the
+ * change has become. After AUTH_FAILED, ctx->err is for sr_remote_fail. */
+enum auth_outcome auth_call(struct command_context *ctx, const char *method,
+                            const ProtobufCMessage *request, const char *done);
 /* Does that, and waits until the change is witnessed. Returns the exit code. */
 int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
                 const char *done);
@@ -26,7 +28,5 @@ const char *auth_access_name(const Authpb__Permission *permission);
 const char *auth_kind_of_range(const Authpb__Permission *permission);
 /* Returns "erase" or "require-attribution". */
 const char *auth_rule_name(const Strongroom__V1__Rule *rule);
-/* Appends the range end for the keys that start with @prefix to @end, which must be empty. */
-void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end);
 
 #endif

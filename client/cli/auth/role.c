@@ -5,26 +5,12 @@
 #include <string.h>
 
 #include "client/cli/auth/auth.h"
-#include "proto/message.h"
+#include "proto/access_change.h"
 #include "proto/strongroom.pb-c.h"
 
 #define ACCESS_COUNT 3
 static const char *const accesses[ACCESS_COUNT] = {"read", "write",
                                                    "readwrite"}; /* in protobuf order */
-
-/* A single zero byte means that the range is unbounded. */
-void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
-{
-    while (prefix.size > 0 && (uint8_t)prefix.data[prefix.size - 1] == 0xff) {
-        prefix.size--;
-    }
-    if (prefix.size == 0) {
-        sr_buf_append_u8(end, 0);
-        return;
-    }
-    sr_buf_append(end, prefix.data, prefix.size);
-    end->data[end->size - 1]++;
-}
 
 /* Builds a permission for the keys that the last argument and the options select. It points into
  * @end. */
@@ -34,7 +20,7 @@ static Authpb__Permission permission_from_args(const struct command_context *ctx
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     char *key = ctx->args[ctx->arg_count - 1];
     if (ctx->options.flags != 0) {
-        auth_prefix_end(strongroom_text(ctx->options.flags & STRONGROOM_PREFIX ? key : ""), end);
+        sr_append_prefix_end(sr_bytes_of(ctx->options.flags & STRONGROOM_PREFIX ? key : ""), end);
     } else {
         sr_buf_append(end, ctx->options.end.data, ctx->options.end.size);
     }
@@ -120,10 +106,9 @@ const char *auth_rule_name(const Strongroom__V1__Rule *rule)
 
 const char *auth_kind_of_range(const Authpb__Permission *permission)
 {
-    struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
     ProtobufCBinaryData end = permission->range_end;
     struct sr_buf after = {0};
-    auth_prefix_end(key, &after);
+    sr_append_prefix_end(sr_bytes_from(permission->key), &after);
     bool is_prefix = sr_bytes_equal(sr_buf_bytes(&after), sr_bytes_from(end));
     sr_buf_close(&after);
     if (is_prefix || end.len == 0) {
@@ -215,7 +200,8 @@ static int list_roles(struct command_context *ctx)
 const struct command role_commands[] = {
     GROUP("role", "manage roles and their permissions",
           "A role lists the keys that its users may read or write. The role root may access all "
-          "keys."),
+          "keys that are not protected. A change that widens access to protected keys is a pending "
+          "action: see `strongroom pending`."),
     COMMAND("role add", "NAME", add_role, "create a role", "", REMOTE_OPTIONS),
     COMMAND("role get", "NAME", get_role, "print the permissions of a role", "", REMOTE_OPTIONS),
     COMMAND("role delete", "NAME", delete_role, "delete a role", "", REMOTE_OPTIONS),

@@ -66,6 +66,15 @@ static int add_user(struct command_context *ctx)
     return code;
 }
 
+static int clear_password(struct command_context *ctx)
+{
+    Strongroom__V1__UserClearPasswordRequest request =
+        STRONGROOM__V1__USER_CLEAR_PASSWORD_REQUEST__INIT;
+    request.name = ctx->args[0];
+    return auth_change(ctx, "/strongroom.v1.Auth/UserClearPassword", &request.base,
+                       "has no password");
+}
+
 static int change_password(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserChangePasswordRequest request =
@@ -75,15 +84,17 @@ static int change_password(struct command_context *ctx)
     if (request.password == NULL) {
         return EXIT_USAGE;
     }
-    auth_call(ctx, AUTH_SERVICE "UserChangePassword", &request.base, "has the new password");
+    enum auth_outcome outcome =
+        auth_call(ctx, AUTH_SERVICE "UserChangePassword", &request.base, "has the new password");
     /* The change revoked that user's sessions. A login with the old password would count toward a
      * lockout. */
     const char *caller = ctx->remote.settings[SETTING_USER];
-    if (caller != NULL && strcmp(caller, request.name) == 0) {
+    if (outcome == AUTH_DONE && caller != NULL && strcmp(caller, request.name) == 0) {
         sr_remote_set_password(&ctx->remote, request.password);
     }
     sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
-    return witness_await(&ctx->remote);
+    return outcome == AUTH_FAILED ? sr_remote_fail(&ctx->remote, &ctx->err)
+                                  : witness_await(&ctx->remote);
 }
 
 static int grant_role(struct command_context *ctx)
@@ -125,7 +136,10 @@ static int unlock_user(struct command_context *ctx)
 {
     Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
     request.name = ctx->args[0];
-    auth_call(ctx, "/strongroom.v1.Auth/UserUnlock", &request.base, "can log in");
+    if (auth_call(ctx, "/strongroom.v1.Auth/UserUnlock", &request.base, "can log in") ==
+        AUTH_FAILED) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
     return EXIT_DONE; /* a lockout has no control row */
 }
 
@@ -150,8 +164,14 @@ const struct command user_commands[] = {
             OPTIONS(OPTION("--no-password",
                            "authenticate only by a certificate with this common name")),
             REMOTE_OPTIONS),
-    COMMAND("user passwd", "NAME", change_password, "change the password of a user", "",
+    COMMAND("user passwd", "NAME", change_password, "change the password of a user",
+            "If the user can access protected keys, this is a pending action, and the old password "
+            "works until then.",
             password_options, REMOTE_OPTIONS),
+    COMMAND("user clear-password", "NAME", clear_password, "remove the password of a user",
+            "Applies at once, and revokes the user's tokens. The user keeps its roles, and a "
+            "certificate with its name still authenticates it.",
+            REMOTE_OPTIONS),
     COMMAND("user grant-role", "NAME ROLE", grant_role, "grant a role to a user", "",
             REMOTE_OPTIONS),
     COMMAND("user revoke-role", "NAME ROLE", revoke_role, "revoke a role from a user", "",

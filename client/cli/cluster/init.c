@@ -66,6 +66,7 @@ static void warn_of_risks(const struct plan *plan)
 /* Prints the protections that are disabled, and returns their names. */
 static json_t *report_protections(const struct plan *plan)
 {
+    bool is_protected = plan->policy.reads.count + plan->policy.subjects.count > 0;
     const struct {
         bool is_on;
         const char *name, *effect, *option;
@@ -75,6 +76,12 @@ static json_t *report_protections(const struct plan *plan)
          "--audit-reads"},
         {plan->policy.subjects.count > 0, "subjects", "no person can be erased from backups",
          "--subjects"},
+        {is_protected, "protected keys",
+         "one administrator can read every record, and give that access to anyone",
+         "--subjects or --audit-reads"},
+        {!is_protected || plan->policy.user_count > 0, "a first application",
+         "nobody can use the protected keys until both administrators have agreed on a grant",
+         "--user"},
     };
     json_t *off = json_array();
     if (!output_is_json()) {
@@ -111,6 +118,11 @@ static void print_commands(const struct plan *plan)
         puts(
             "# Give root.crt and root.key to one administrator, and officer.crt and officer.key to "
             "another.\n# Keep the CA's key offline: its holder can act as both.");
+    }
+    for (size_t i = 0; !output_is_json() && i < plan->policy.user_count; i++) {
+        const char *name = plan->policy.users[i].name;
+        printf("# Move %s.crt and %s.key to that application: they give access to its records.\n",
+               name, name);
     }
     json_t *off = report_protections(plan);
     output_result(json_pack("{sssoso}", "directory", out, "commands", lines, "off", off),

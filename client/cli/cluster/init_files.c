@@ -159,6 +159,7 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
     /* Without backups there are no recovery keys, but a recovery must still stop the old nodes. */
     default_policy_print_access(plan->backup == NULL ? key_text : NULL, out);
     default_policy_print_records(&plan->policy, out);
+    default_policy_print_users(&plan->policy, false, out);
     if (plan->backup != NULL) {
         print_backup(plan, key_text, out);
     }
@@ -345,6 +346,10 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
                               err) == SR_OK &&
               write_policy(plan, err) &&
               sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
+    for (size_t i = 0; ok && i < plan->policy.user_count; i++) {
+        const char *name = plan->policy.users[i].name;
+        ok = certify(SR_PATH("operator", name), name, &ca, NULL, err);
+    }
     for (size_t i = 0; ok && i < plan->count; i++) {
         ok = write_node(plan, &plan->nodes[i], &ca, err);
     }

@@ -33,6 +33,10 @@ static json_t *index_json(const Strongroom__V1__IndexStatus *index)
                                sr_json_string(index->keys), "field", sr_json_string(index->field),
                                "unique", index->unique, "state", state_name(index), "records",
                                (json_int_t)index->records, "skipped", (json_int_t)index->skipped);
+    if (index->is_redacted) {
+        json_object_set_new(object, "records", json_null());
+        json_object_set_new(object, "skipped", json_null());
+    }
     if (index->failed_key.len > 0) {
         text_to_json(object, "failed_key", key_of(index->failed_key));
     }
@@ -46,9 +50,12 @@ static json_t *index_json(const Strongroom__V1__IndexStatus *index)
 static const char *failure_of(const Strongroom__V1__IndexStatus *index, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    const char *reason = index->duplicate_key.len > 0 ? " has the same value as "
-                         : index->failed_key.len > 0  ? " exceeds a limit of indexes"
-                                                      : "the cause was a record that is now erased";
+    const char *reason =
+        index->duplicate_key.len > 0 ? " has the same value as "
+        : index->failed_key.len > 0  ? " exceeds a limit of indexes"
+        : index->is_redacted
+            ? "a user who may read its records sees the cause in `strongroom index list`"
+            : "the cause was a record that is now erased";
     (void)text_escape(key_of(index->failed_key), false, &text);
     sr_buf_append(&text, reason, strlen(reason));
     (void)text_escape(key_of(index->duplicate_key), false, &text);
@@ -79,10 +86,25 @@ static const Strongroom__V1__IndexStatus *wait_while(struct command_context *ctx
         if (index == NULL || index->state != state || option_is_set(ctx, "--no-wait")) {
             return index;
         }
-        progress_show("%s: %" PRIu64 " records", state_name(index),
-                      index->records + index->skipped);
+        if (index->is_redacted) {
+            progress_show("%s", state_name(index));
+        } else {
+            progress_show("%s: %" PRIu64 " records", state_name(index),
+                          index->records + index->skipped);
+        }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
+}
+
+/* Reports that the index is @done only after the pending action @id. Returns the exit code. */
+static int print_pending(struct command_context *ctx, const char *done, uint64_t id)
+{
+    output_result(json_pack("{ss ss sI}", "name", ctx->args[0], "state", "pending", "pending",
+                            (json_int_t)id),
+                  "pending: %s is %s after the grace period, or when a second administrator runs "
+                  "`strongroom pending confirm %" PRIu64 "`\n",
+                  ctx->args[0], done, id);
+    return witness_await(&ctx->remote);
 }
 
 static int create(struct command_context *ctx)
@@ -92,8 +114,12 @@ static int create(struct command_context *ctx)
     request.keys = sr_unconst(option_text(ctx, "--keys", ""));
     request.field = sr_unconst(option_text(ctx, "--field", ""));
     request.unique = option_is_set(ctx, "--unique");
-    (void)command_call(ctx, SERVICE "Create", REMOTE_IDEMPOTENT, &request.base,
-                       &strongroom__v1__index_change_response__descriptor);
+    const Strongroom__V1__IndexChangeResponse *response =
+        command_call(ctx, SERVICE "Create", REMOTE_IDEMPOTENT, &request.base,
+                     &strongroom__v1__index_change_response__descriptor);
+    if (response->pending_id != 0) {
+        return print_pending(ctx, "built", response->pending_id);
+    }
     const Strongroom__V1__IndexStatus *index = wait_while(ctx, STATE(BUILDING));
     if (index == NULL || index->state == STATE(DROPPING)) {
         return output_failure(ctx->command, EXIT_FAILED, "see `strongroom index list`",
@@ -104,8 +130,12 @@ static int create(struct command_context *ctx)
                               "correct the record, drop the index, and create it again", "%s",
                               failure_of(index, &ctx->err));
     }
-    output_result(index_json(index), "%s: %s, %" PRIu64 " records, %" PRIu64 " skipped\n",
-                  index->name, state_name(index), index->records, index->skipped);
+    if (index->is_redacted) {
+        output_result(index_json(index), "%s: %s\n", index->name, state_name(index));
+    } else {
+        output_result(index_json(index), "%s: %s, %" PRIu64 " records, %" PRIu64 " skipped\n",
+                      index->name, state_name(index), index->records, index->skipped);
+    }
     return witness_await(&ctx->remote);
 }
 
@@ -117,12 +147,7 @@ static int drop(struct command_context *ctx)
         command_call(ctx, SERVICE "Drop", REMOTE_CHANGE, &request.base,
                      &strongroom__v1__index_change_response__descriptor);
     if (response->pending_id != 0) {
-        output_result(json_pack("{ss ss sI}", "name", request.name, "state", "pending", "pending",
-                                (json_int_t)response->pending_id),
-                      "pending: %s is dropped after the grace period, or when a second "
-                      "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
-                      request.name, response->pending_id);
-        return witness_await(&ctx->remote);
+        return print_pending(ctx, "dropped", response->pending_id);
     }
     const Strongroom__V1__IndexStatus *index = wait_while(ctx, STATE(DROPPING));
     const char *state = index != NULL ? state_name(index) : "dropped";
@@ -152,8 +177,13 @@ static int list(struct command_context *ctx)
         output_table_add(&table, 2, strongroom_text(index->field));
         output_table_set(&table, 3, "%s", index->unique ? "yes" : "no");
         output_table_set(&table, 4, "%s", state_name(index));
-        output_table_set(&table, 5, "%" PRIu64, index->records);
-        output_table_set(&table, 6, "%" PRIu64, index->skipped);
+        if (index->is_redacted) {
+            output_table_set(&table, 5, "-");
+            output_table_set(&table, 6, "-");
+        } else {
+            output_table_set(&table, 5, "%" PRIu64, index->records);
+            output_table_set(&table, 6, "%" PRIu64, index->skipped);
+        }
         if (index->state == STATE(FAILED)) {
             output_warning("%s", failure_of(index, &ctx->err));
         }
@@ -169,7 +199,8 @@ const struct command index_commands[] = {
           "The cluster updates its indexes with every write. `strongroom find` reads them."),
     COMMAND("index create", "NAME", create, "create an index",
             "Builds an index while the cluster serves, and waits until it is ready. If the same "
-            "index exists, nothing changes.\n"
+            "index exists, nothing changes. An index of protected keys that you may not read is a "
+            "pending action: see `strongroom pending`.\n"
             "    strongroom index create born --keys 'person/*/Patient' --field birthDate",
             OPTIONS(OPTION("--keys PATTERN",
                            "the records to index; a star is one segment, and a final slash "
@@ -182,7 +213,8 @@ const struct command index_commands[] = {
             REMOTE_OPTIONS),
     COMMAND("index list", "", list, "list the indexes",
             "Lists each index with its state and its number of records. A skipped record matches "
-            "the pattern, but is not JSON, or lacks the field.",
+            "the pattern, but is not JSON, or lacks the field. For protected keys, only a user who "
+            "may read them all sees these numbers.",
             REMOTE_OPTIONS),
     COMMAND("index drop", "NAME", drop, "remove an index",
             "Removes an index, and waits until its entries are deleted. Dropping a unique index "

@@ -12,7 +12,6 @@
 #include "client/cli/lock/child.h"
 #include "client/cli/maintenance/dev_node.h"
 #include "client/cli/maintenance/dev_proxy.h"
-#include "client/cli/maintenance/dev_users.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/text.h"
 
@@ -22,7 +21,6 @@
 
 struct dev {
     struct dev_settings settings;
-    struct dev_users users;
     char **command; /* NULL: none */
     sigset_t signals;
     sigset_t saved_mask;
@@ -39,19 +37,11 @@ struct variable {
 
 static int read_settings(const struct command_context *ctx, struct dev *dev)
 {
-    const char *user = NULL;
     dev->command = ctx->arg_count > 0 ? ctx->args : NULL;
     dev->is_plaintext = option_is_set(ctx, "--plaintext");
     dev->settings = (struct dev_settings){
         .port = (int)option_number(ctx, "--port",
-                                   dev->command != NULL ? DEV_PORT_FREE : DEV_PORT_DEFAULT),
-        .authenticates = option_is_set(ctx, "--user")};
-    while ((user = option_at(ctx, "--user", dev->users.count)) != NULL) {
-        const char *error = dev_users_add(&dev->users, user);
-        if (error != NULL) {
-            return command_usage(ctx, "--user: %s", error);
-        }
-    }
+                                   dev->command != NULL ? DEV_PORT_FREE : DEV_PORT_DEFAULT)};
     return default_policy_parse(ctx, option_is_set(ctx, "--audit"), &dev->settings.policy);
 }
 
@@ -218,8 +208,11 @@ static int use_node(struct dev *dev)
         return code;
     }
     struct sr_err err = {0};
-    if (dev_users_create(&dev->users, node, &err) != SR_OK) {
-        return output_failure(NAME, EXIT_FAILED, NULL, "failed to create the users: %s", err.text);
+    for (size_t i = 0; i < dev->settings.policy.user_count; i++) {
+        if (dev_node_certify(node, dev->settings.policy.users[i].name, &err) != SR_OK) {
+            return output_failure(NAME, EXIT_FAILED, NULL, "failed to create the users: %s",
+                                  err.text);
+        }
     }
     return dev->command != NULL ? run_command(dev, variables) : serve(dev, variables);
 }

@@ -214,7 +214,9 @@ static int write_policy(const struct dev_node *node, struct sr_err *err)
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
     default_policy_print_records(&node->settings->policy, file);
-    fputs(node->settings->authenticates ? "auth: {required: true}\n" : "", file);
+    fputs(node->settings->policy.user_count > 0 ? "auth: {required: true}\n" : "", file);
+    /* There is no second administrator, and tests use root to prepare and check their records. */
+    default_policy_print_users(&node->settings->policy, true, file);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 

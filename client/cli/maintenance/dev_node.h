@@ -21,9 +21,8 @@
 enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };
 
 struct dev_settings {
-    int port; /* for clients */
-    bool authenticates;
-    struct default_policy policy;
+    int port;                     /* for clients */
+    struct default_policy policy; /* with users, authentication is enabled */
 };
 
 struct dev_node {

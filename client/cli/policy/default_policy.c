@@ -7,11 +7,14 @@
 
 #include <inttypes.h>
 #include <jansson.h>
+#include <string.h>
 
 #include "base/duration.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "proto/access_change.h"
 #include "proto/limits.h"
+#include "proto/member.h"
 #include "proto/subject.h"
 
 #define RETENTION_YEARS_DEFAULT 8
@@ -24,6 +27,9 @@ const struct command_option policy_options[] = {
            "give each matching prefix, such as 'person/*/', its own key, which `strongroom erase` "
            "destroys; repeatable",
            .max_count = POLICY_LIST_MAX),
+    OPTION("--user NAME=PREFIX",
+           "declare a user that may read and write the keys with this prefix, and that a "
+           "certificate with its name authenticates; repeatable"),
     {0}};
 
 const struct command_option retention_options[] = {
@@ -60,6 +66,32 @@ static int parse_list(const struct command_context *ctx, const char *name, bool 
     return EXIT_DONE;
 }
 
+/* Adds the user that @text, NAME=PREFIX, describes. Returns why it is invalid, or NULL. */
+static const char *add_user(struct default_policy *policy, const char *text)
+{
+    struct policy_user user = {0};
+    size_t size = strcspn(text, "=");
+    memcpy(user.name, text, size < sizeof(user.name) ? size : 0);
+    json_t *utf8 = json_string(text);
+    bool is_valid = utf8 != NULL && text[size] == '=' && sr_is_name(user.name);
+    json_decref(utf8);
+    if (!is_valid) {
+        return "not NAME=PREFIX, with a NAME of a-z, 0-9 and '-'";
+    }
+    /* Its role would be a built-in one, or its files would replace others in the same directory. */
+    bool is_in_use = sr_role_is_built_in(user.name) ||
+                     text_is_one_of("officer|failover|ca|recovery|dev|master", user.name);
+    for (size_t i = 0; i < policy->user_count; i++) {
+        is_in_use |= strcmp(policy->users[i].name, user.name) == 0;
+    }
+    if (is_in_use || policy->user_count == POLICY_USERS_MAX) {
+        return is_in_use ? "this name is taken" : "more than 16 users";
+    }
+    user.prefix = text + size + 1;
+    policy->users[policy->user_count++] = user;
+    return NULL;
+}
+
 int default_policy_parse(const struct command_context *ctx, bool audit,
                          struct default_policy *policy)
 {
@@ -76,6 +108,13 @@ int default_policy_parse(const struct command_context *ctx, bool audit,
     /* The audit log has the author of each version, so it is kept for as long as they are. */
     if (policy->audit_retention_ms == 0 && policy->retention_ms > AUDIT_YEARS_MIN * SR_YEAR_MS) {
         policy->audit_retention_ms = policy->retention_ms;
+    }
+    const char *user = NULL;
+    while ((user = option_at(ctx, "--user", policy->user_count)) != NULL) {
+        const char *error = add_user(policy, user);
+        if (error != NULL) {
+            return command_usage(ctx, "--user: %s", error);
+        }
     }
     int code = parse_list(ctx, "--audit-reads", false, &policy->reads);
     return code == EXIT_DONE ? parse_list(ctx, "--subjects", true, &policy->subjects) : code;
@@ -141,6 +180,33 @@ void default_policy_print_records(const struct default_policy *policy, FILE *out
     print_storage(policy, out);
 }
 
+static void print_role(const char *name, const char *prefix, FILE *out)
+{
+    fprintf(out, "    - name: \"%s\"\n      readwrite: ", name);
+    print_list(&(struct policy_list){{prefix}, 1}, out);
+    fputc('\n', out);
+}
+
+void default_policy_print_users(const struct default_policy *policy, bool root_reads_all, FILE *out)
+{
+    if (policy->user_count == 0) {
+        return;
+    }
+    fputs("access:\n  users:\n", out);
+    fputs(root_reads_all ? "    - {name: root, roles: [root, dev]}\n" : "", out);
+    for (size_t i = 0; i < policy->user_count; i++) {
+        const char *name = policy->users[i].name;
+        fprintf(out, "    - name: \"%s\"\n      roles: [\"%s\"]\n", name, name);
+    }
+    fputs("  roles:\n", out);
+    if (root_reads_all) {
+        print_role("dev", "", out);
+    }
+    for (size_t i = 0; i < policy->user_count; i++) {
+        print_role(policy->users[i].name, policy->users[i].prefix, out);
+    }
+}
+
 static int generate(struct command_context *ctx)
 {
     struct default_policy policy;
@@ -152,6 +218,7 @@ static int generate(struct command_context *ctx)
     }
     default_policy_print_access(NULL, stdout);
     default_policy_print_records(&policy, stdout);
+    default_policy_print_users(&policy, false, stdout);
     return EXIT_DONE;
 }
 

@@ -15,9 +15,10 @@
 
 #include "client/cli/core/command.h"
 
-#define POLICY_LIST_MAX 64
+#define POLICY_LIST_MAX  64
+#define POLICY_USERS_MAX 16
 
-/* Which reads are audited, and which prefixes are subjects. */
+/* Which reads are audited, which prefixes are subjects, and who the first users are. */
 extern const struct command_option policy_options[];
 /* How long versions and audit entries are kept. A command without them gets their defaults. */
 extern const struct command_option retention_options[];
@@ -27,12 +28,20 @@ struct policy_list {
     size_t count;
 };
 
+/* A user without a password, and a role of the same name. */
+struct policy_user {
+    char name[64];
+    const char *prefix; /* which it may read and write; borrowed from the command line */
+};
+
 struct default_policy {
     bool audit;
     uint64_t audit_retention_ms; /* 0: the node's default */
     uint64_t retention_ms;       /* of the subjects' versions; 0: none */
     uint64_t history_ms;         /* 0: the node's default */
     struct policy_list reads, subjects;
+    struct policy_user users[POLICY_USERS_MAX];
+    size_t user_count;
 };
 
 /* Fills @policy from the options. The audit log is enabled if @audit is set, or if any reads are
@@ -45,5 +54,9 @@ int default_policy_parse(const struct command_context *ctx, bool audit,
 void default_policy_print_access(const char *takeover_key, FILE *out);
 /* Prints the sections `client`, `audit`, `erasure`, and `storage` as YAML. */
 void default_policy_print_records(const struct default_policy *policy, FILE *out);
+/* Prints the section `access` as YAML, unless there are no users. With @root_reads_all, the user
+ * root gets a grant for all keys too. */
+void default_policy_print_users(const struct default_policy *policy, bool root_reads_all,
+                                FILE *out);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/duration.h"
 #include "client/cli/access/witness.h"
 #include "client/cli/erasure/erase.h"
+#include "client/cli/policy/access_changes.h"
 #include "client/cli/policy/policy.h"
 #include "client/cli/policy/purge_wait.h"
 #include "client/cli/util/text.h"
@@ -75,21 +76,29 @@ static void print_merge(json_t *object, const Strongroom__V1__PendingMerge *merg
     json_object_set_new(object, "revocations", revocations);
 }
 
-static bool print_policy(json_t *object, const Strongroom__V1__PolicyState *state,
+static bool print_policy(struct sr_remote *remote, json_t *object,
+                         const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PolicyApplyRequest *request, struct sr_err *err)
 {
     struct sr_policy policy;
     json_t *changes = NULL;
     if (sr_policy_unpack(request->settings, request->n_settings, &policy, err) == SR_OK) {
-        changes = policy_print_changes(state, &policy, err);
+        changes = policy_print_changes(remote, state, &policy, err);
     }
     sr_policy_close(&policy);
     json_object_set_new(object, "changes", changes);
     return changes != NULL;
 }
 
-/* False, with @err: it has a policy that this version cannot read. */
-static bool print_action(const Strongroom__V1__PolicyState *state,
+/* Returns a new array for the changes of the action @object, which owns it. */
+static json_t *changes_of(json_t *object)
+{
+    json_object_set_new(object, "changes", json_array());
+    return json_object_get(object, "changes");
+}
+
+/* False, with @err: it has a policy that this version cannot read, or a call has failed. */
+static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PendingAction *action, struct sr_err *err)
 {
     json_t *object = print_head(
@@ -98,7 +107,13 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
     bool is_readable = true;
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
-        is_readable = print_policy(object, state, action->policy, err);
+        is_readable = print_policy(remote, object, state, action->policy, err);
+        break;
+    case SR_ACTION_KIND(ACCESS):
+        is_readable = access_print_change(remote, action->access, changes_of(object), err);
+        break;
+    case SR_ACTION_KIND(CREATE_INDEX):
+        access_print_index(action->create_index, true, changes_of(object));
         break;
     case SR_ACTION_KIND(DISCARD):
         print_discard(object, action->discard);
@@ -143,7 +158,8 @@ static int list(struct command_context *ctx)
         policy_fetch(command_remote(ctx), false, &ctx->err);
     bool is_readable = policy != NULL;
     for (size_t i = 0; is_readable && i < policy->state->n_pending; i++) {
-        is_readable = print_action(policy->state, policy->state->pending[i], &ctx->err);
+        is_readable =
+            print_action(&ctx->remote, policy->state, policy->state->pending[i], &ctx->err);
     }
     if (!is_readable) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
@@ -214,7 +230,8 @@ static int cancel(struct command_context *ctx)
 
 const struct command pending_commands[] = {
     GROUP("pending", "list, confirm, and cancel the actions that wait for the grace period",
-          "A policy that weakens protection, the merge or discard of a remainder, the release of a "
+          "A policy that weakens protection, a change that widens access to protected keys, the "
+          "merge or discard of a remainder, the release of a "
           "legal "
           "hold, a purge, and the destruction of a "
           "subject's key wait for erasure.grace_period, or for a second administrator."),
@@ -223,14 +240,17 @@ const struct command pending_commands[] = {
         "Prints the ID of each action, its requester, the rest of its grace period, and what it "
         "changes. The ID of an erasure is its subject.",
         REMOTE_OPTIONS),
-    COMMAND("pending confirm", "[ID]", confirm, "carry out a pending action now",
-            "The client certificate must be in cluster.administrators, and must not be the "
-            "requester's. A purge is carried out once every witness has the confirmation, and the "
-            "command waits for that. For an erasure, it destroys the subject's key, and waits "
-            "until no member or target has it, as `strongroom erase` describes.",
-            OPTIONS(REASON_OPTION, FROM_OPTION,
-                    OPTION("--yes", "do not prompt before a key is destroyed"), ERASE_WAIT_OPTION),
-            REMOTE_OPTIONS),
+    COMMAND(
+        "pending confirm", "[ID]", confirm, "carry out a pending action now",
+        "The client certificate must be in cluster.administrators, and must not be the "
+        "requester's. For an erasure, a purge, or the release of a hold, that of a user with the "
+        "role privacy-officer works too. A purge is carried out once every witness has the "
+        "confirmation, and the "
+        "command waits for that. For an erasure, it destroys the subject's key, and waits "
+        "until no member or target has it, as `strongroom erase` describes.",
+        OPTIONS(REASON_OPTION, FROM_OPTION,
+                OPTION("--yes", "do not prompt before a key is destroyed"), ERASE_WAIT_OPTION),
+        REMOTE_OPTIONS),
     COMMAND("pending cancel", "[ID]", cancel, "drop a pending action",
             "Any administrator may cancel an action, including its requester. Canceling an erasure "
             "makes its subject visible again.",

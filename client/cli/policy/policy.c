@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/cli/access/witness.h"
+#include "client/cli/policy/access_changes.h"
 #include "proto/pending_action.h"
 #include "storage/policy/diff.h"
 
@@ -114,8 +115,8 @@ static void print_difference(void *arg, const struct sr_policy_difference *diffe
     puts(difference->weakens ? " (weakens protection)" : "");
 }
 
-json_t *policy_print_changes(const Strongroom__V1__PolicyState *state, const struct sr_policy *to,
-                             struct sr_err *err)
+json_t *policy_print_changes(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
+                             const struct sr_policy *to, struct sr_err *err)
 {
     struct sr_policy from;
     json_t *changes = NULL;
@@ -126,6 +127,10 @@ json_t *policy_print_changes(const Strongroom__V1__PolicyState *state, const str
         (void)sr_err_prefix(err, "this version cannot read the cluster's policy");
     }
     sr_policy_close(&from);
+    if (changes != NULL && !access_print_declared(remote, state, to, changes, err)) {
+        json_decref(changes);
+        return NULL;
+    }
     return changes;
 }
 
@@ -209,8 +214,9 @@ static int compare_with(struct command_context *ctx, const struct sr_policy *pol
 {
     const Strongroom__V1__PolicyGetResponse *response =
         policy_fetch(command_remote(ctx), false, &ctx->err);
-    json_t *changes =
-        response != NULL ? policy_print_changes(response->state, policy, &ctx->err) : NULL;
+    json_t *changes = response != NULL
+                          ? policy_print_changes(&ctx->remote, response->state, policy, &ctx->err)
+                          : NULL;
     if (changes == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
@@ -242,10 +248,14 @@ const struct command policy_commands[] = {
         "Validates FILE, prints how it differs from the policy in effect, and marks the changes "
         "that weaken protection. Exits with 4 if there are differences.",
         REMOTE_OPTIONS),
-    COMMAND("policy apply", "FILE", run_with_file, "replace the policy",
-            "Replaces the entire policy, and any pending one, with FILE. Keys that FILE omits get "
-            "their defaults. Applying the same file again changes nothing.\n"
-            "If any change weakens protection, all of them wait for erasure.grace_period or for a "
-            "second administrator: see `strongroom pending`.",
-            REMOTE_OPTIONS),
+    COMMAND(
+        "policy apply", "FILE", run_with_file, "replace the policy",
+        "Replaces the entire policy, and any pending one, with FILE. Keys that FILE omits get "
+        "their defaults. Applying the same file again changes nothing. The users, roles, and "
+        "indexes that FILE declares are created or updated; others stay, unless access.prune is "
+        "set.\n"
+        "If any change weakens protection or widens access, all of them wait for "
+        "erasure.grace_period or for a "
+        "second administrator: see `strongroom pending`.",
+        REMOTE_OPTIONS),
     {0}};

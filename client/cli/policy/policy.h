@@ -14,10 +14,11 @@
  * @is_local, they are those that the responding node has. */
 const Strongroom__V1__PolicyGetResponse *policy_fetch(struct sr_remote *remote, bool is_local,
                                                       struct sr_err *err);
-/* Prints how @to differs from the policy in @state, unless the output is JSON. Returns the
- * differences as a JSON array, or NULL with @err set if this version cannot read that policy. */
-json_t *policy_print_changes(const Strongroom__V1__PolicyState *state, const struct sr_policy *to,
-                             struct sr_err *err);
+/* Prints how @to differs from the policy in @state, and from the users and indexes, unless the
+ * output is JSON. Returns the differences as a JSON array. NULL, with @err set: this version cannot
+ * read that policy, or a call has failed. */
+json_t *policy_print_changes(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
+                             const struct sr_policy *to, struct sr_err *err);
 /* Waits until a node follows @version of the policy in its limits and background tasks, or for a
  * few seconds. */
 void policy_await_version(struct sr_remote *remote, uint64_t version);

@@ -26,7 +26,12 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
-#define DELEGATED (COMPACTS | READS_AUDIT | ERASES)
+#define DELEGATED (COMPACTS | READS_AUDIT | ERASES | PRIVACY)
+
+const struct api_delegation api_delegations[API_DELEGATIONS] = {
+    {SR_ROLE_COMPACT, COMPACTS},
+    {SR_ROLE_AUDIT, READS_AUDIT},
+    {SR_ROLE_PRIVACY_OFFICER, READS_AUDIT | ERASES | PRIVACY}};
 
 /* As both the key and the range end: all keys. */
 static const struct sr_bytes all_keys = {(const uint8_t *)"", 1};
@@ -48,7 +53,7 @@ bool api_awaits_authentication(const struct sr_api *api)
 void api_access_refresh(struct sr_api *api)
 {
     sr_policy_cache_refresh(&api->policy, api->env->store);
-    (void)sr_access_refresh(api_access(api), api->env->store);
+    sr_access_refresh(api_access(api), api->env->store);
 }
 
 bool api_is_joining(struct sr_api *api)
@@ -183,10 +188,13 @@ static bool accesses_keys(const ProtobufCMessage *message)
            message->descriptor == &etcdserverpb__lease_leases_request__descriptor;
 }
 
-/* The list of leases reveals something about all keys. */
+/* The list of leases reveals something about all keys. But it has no name or value, so the role
+ * root may have it even if some are protected. */
 static bool permits_all(struct sr_access *access, const Strongroom__Caller *caller)
 {
-    return sr_access_permits(access, caller, SR_RIGHT_READ, all_keys, all_keys);
+    return sr_access_permits(access, caller, SR_RIGHT_READ, all_keys, all_keys) ||
+           (sr_access_is_root(access, caller->user) &&
+            !sr_access_needs_attribution(access, caller, all_keys, all_keys));
 }
 
 static bool permits_keys(struct sr_access *access, const Strongroom__Caller *caller,
@@ -259,6 +267,14 @@ enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *cal
     return sr_access_is_root(api_access(api), caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
+/* A client that logs in gets the rights of that user, as in etcd. */
+enum sr_api_error api_permits_user_management(struct sr_api *api, const struct sr_call *call)
+{
+    return api_auth_is_enabled(api) && call->token[0] == 0 && api_is_listed_admin(api, call)
+               ? SR_API_NONE
+               : api_permits_root(api, call);
+}
+
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
@@ -266,7 +282,7 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    if (!sr_access_has_role(api_access(api), caller.user, "export")) {
+    if (!sr_access_has_role(api_access(api), caller.user, SR_ROLE_EXPORT)) {
         return SR_API_EXPORT_DENIED;
     }
     return sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)
@@ -336,11 +352,14 @@ static bool subject_needs_attribution(struct sr_api *api, const struct sr_call *
 static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
                          const ProtobufCMessage *message, unsigned flags)
 {
-    if ((flags & ERASES) != 0) {
-        return sr_access_permits_erase(api_access(api), caller, subject_of(message));
+    for (size_t i = 0; i < API_DELEGATIONS; i++) {
+        if ((flags & api_delegations[i].flags) != 0 &&
+            sr_access_has_role(api_access(api), caller->user, api_delegations[i].role)) {
+            return true;
+        }
     }
-    return sr_access_has_role(api_access(api), caller->user,
-                              (flags & COMPACTS) != 0 ? SR_ROLE_COMPACT : SR_ROLE_AUDIT);
+    return (flags & ERASES) != 0 &&
+           sr_access_permits_erase(api_access(api), caller, subject_of(message));
 }
 
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
@@ -405,7 +424,7 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         subject_needs_attribution(api, call, message) ? SR_API_ATTRIBUTION_REQUIRED
         : (flags & DELEGATED) != 0  ? authorize_delegated(api, call, message, flags)
         : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
-        : (flags & ROOT) != 0       ? api_permits_root(api, call)
+        : (flags & ROOT) != 0       ? api_permits_user_management(api, call)
                                     : api_permits_request(api, call, message);
     if (error == SR_API_NONE && needs_current_users(api, call, message, flags)) {
         error = permit_if_current(api);

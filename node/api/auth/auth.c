@@ -65,6 +65,16 @@ static void handle_user_unlock(struct sr_api *api, struct sr_call *call, Protobu
     auth_propose(api, call, &change);
 }
 
+static void handle_clear_password(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest without_hash =
+        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    without_hash.name = ((const Strongroom__V1__UserClearPasswordRequest *)message)->name;
+    Strongroom__AuthChange change = SR_AUTH_CHANGE(USER_PASSWORD, user_password, &without_hash);
+    auth_propose(api, call, &change);
+}
+
 /* ---- Reads ---- */
 
 static void reply(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message)
@@ -98,8 +108,8 @@ static void handle_user_get(struct sr_api *api, struct sr_call *call, ProtobufCM
 
     enum sr_api_error error = api_identify(api, call, &caller);
     const Strongroom__User *user = sr_access_user(api_access(api), request->name);
-    if (error == SR_API_NONE && strcmp(caller.user, request->name) != 0) {
-        error = api_permits_root(api, call);
+    if (error != SR_API_NONE || strcmp(caller.user, request->name) != 0) {
+        error = api_permits_user_management(api, call);
     }
     error = error == SR_API_NONE && user == NULL ? SR_API_USER_NOT_FOUND : error;
     if (error != SR_API_NONE) {
@@ -140,7 +150,34 @@ static enum sr_api_error authorize_role_get(struct sr_api *api, const struct sr_
             return SR_API_NONE;
         }
     }
-    return api_permits_root(api, call);
+    return api_permits_user_management(api, call);
+}
+
+/* Responds with the ranges between the protected keys, and then with what was granted to @role. */
+static void reply_root_role(struct sr_api *api, struct sr_call *call, const Strongroom__Role *role)
+{
+    const struct sr_protected_keys *keys = sr_access_protected_keys(api_access(api));
+    size_t granted = keys->ranges.count > 0 ? role->n_permissions : 0; /* etcd omits them */
+    Authpb__Permission implied[SR_PROTECTED_PREFIXES_MAX + 1];
+    SR_AUTO_PTR(sr_free)
+    Authpb__Permission **list =
+        sr_calloc(keys->others.count + granted + 1, sizeof(Authpb__Permission *));
+    Etcdserverpb__AuthRoleGetResponse response = ETCDSERVERPB__AUTH_ROLE_GET_RESPONSE__INIT;
+    response.perm = list;
+    for (size_t i = 0; i < keys->others.count; i++) {
+        const struct sr_key_range *range = &keys->others.list[i];
+        authpb__permission__init(&implied[i]);
+        implied[i].permtype = AUTHPB__PERMISSION__TYPE__READWRITE;
+        if (keys->ranges.count > 0) { /* etcd names all keys by an empty one */
+            implied[i].key = sr_binary_from(range->begin);
+        }
+        implied[i].range_end = sr_binary_from(range->end);
+        list[response.n_perm++] = &implied[i];
+    }
+    for (size_t i = 0; i < granted; i++) {
+        list[response.n_perm++] = role->permissions[i];
+    }
+    reply(api, call, &response.base);
 }
 
 static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -155,18 +192,13 @@ static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCM
         sr_call_fail_api(call, error);
         return;
     }
+    if (strcmp(request->role, SR_ROOT) == 0) {
+        reply_root_role(api, call, role);
+        return;
+    }
     Etcdserverpb__AuthRoleGetResponse response = ETCDSERVERPB__AUTH_ROLE_GET_RESPONSE__INIT;
     response.perm = role->permissions;
     response.n_perm = role->n_permissions;
-    static uint8_t no_end[] = {0};
-    Authpb__Permission everything = AUTHPB__PERMISSION__INIT;
-    Authpb__Permission *roots[] = {&everything};
-    if (strcmp(request->role, SR_ROOT) == 0) { /* regardless of what was granted to it */
-        everything.permtype = AUTHPB__PERMISSION__TYPE__READWRITE;
-        everything.range_end = (ProtobufCBinaryData){sizeof(no_end), no_end};
-        response.perm = roots;
-        response.n_perm = 1;
-    }
     reply(api, call, &response.base);
 }
 
@@ -359,6 +391,9 @@ static const struct api_method methods[] = {
      handle_auth_change, .flags = ROOT, .audit_name = "auth.role_rule"},
     {"/strongroom.v1.Auth/RoleRules", &strongroom__v1__role_rules_request__descriptor,
      handle_role_rules, .flags = LINEARIZABLE},
+    {"/strongroom.v1.Auth/UserClearPassword",
+     &strongroom__v1__user_clear_password_request__descriptor, handle_clear_password, .flags = ROOT,
+     .audit_name = "auth.user_password"},
     {"/strongroom.v1.Auth/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
      handle_user_unlock, .flags = ADMIN_ONLY | LINEARIZABLE, .audit_name = "auth.unlock"},
     {0},

@@ -52,6 +52,14 @@ struct sr_share *api_share_of(struct sr_api *api, const struct sr_call *call);
 
 /* ---- access.c ---- */
 
+/* A built-in role, and the flags of the ADMIN_ONLY methods that it permits. */
+struct api_delegation {
+    const char *role;
+    unsigned flags;
+};
+#define API_DELEGATIONS 3
+extern const struct api_delegation api_delegations[API_DELEGATIONS];
+
 /* The authenticate and authorize hooks. */
 bool api_authenticate_call(struct sr_api *api, struct sr_call *call, unsigned flags);
 bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
@@ -81,6 +89,8 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
 /* Checks again that the caller is a user or an administrator, after a read index. */
 enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call);
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call);
+/* Whether the caller may read and change users and roles. Apply decides which changes wait. */
+enum sr_api_error api_permits_user_management(struct sr_api *api, const struct sr_call *call);
 /* Exporting the state unencrypted requires the role `export`, which root does not imply. */
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call);
 /* Whether the caller may read the audit log. */

@@ -48,13 +48,14 @@ enum api_method_flags {
     LOGIN = 1 << 6,        /* needs no token */
     CHECKS_TOKEN = 1 << 7, /* needs a token, which the handler validates */
     /* Authorization. */
-    OPEN = 1 << 8,            /* none here: the handler checks whatever is needed */
-    ROOT = 1 << 9,            /* the role root; administrators while authentication is disabled */
-    ADMIN_ONLY = 1 << 10,     /* cluster.administrators; the role root if that list is empty */
+    OPEN = 1 << 8,        /* none here: the handler checks whatever is needed */
+    ROOT = 1 << 9,        /* manages users: the role root, or an administrator without a login */
+    ADMIN_ONLY = 1 << 10, /* cluster.administrators; the role root if that list is empty */
     READS_ALL_KEYS = 1 << 11, /* with ADMIN_ONLY: also read permission for all keys */
     COMPACTS = 1 << 12,       /* with ADMIN_ONLY: the role SR_ROLE_COMPACT is sufficient */
     READS_AUDIT = 1 << 15,    /* likewise, the role SR_ROLE_AUDIT */
     ERASES = 1 << 16,         /* likewise, the right to erase the subject in the request */
+    PRIVACY = 1 << 24,        /* likewise, the role SR_ROLE_PRIVACY_OFFICER */
     DIAGNOSTIC = 1 << 21,     /* reports only status, so the permissions may be of any age */
     /* Auditing of methods that propose no command. Apply audits the others. */
     AUDITED = 1 << 13,       /* runs after its audit event is committed */

@@ -127,7 +127,7 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
     struct sr_call *call = api_pending_drop(api, pending);
     if (retries) {
         api_dispatch(api, call, tries);
-    } else if (result->error == SR_API_INDEX_DUPLICATE || result->error == SR_API_INDEX_VALUE) {
+    } else if (sr_api_error_has_detail(result->error)) {
         SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
         sr_buf_append_text(&text, sr_api_error_text(result->error));
         sr_buf_append(&text, result->body.data, result->body.size);

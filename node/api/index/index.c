@@ -11,6 +11,7 @@
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
+#include "node/api/policy/describe_access.h"
 #include "node/api/policy/policy.h"
 #include "proto/command.h"
 #include "proto/message.h"
@@ -232,17 +233,23 @@ static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     Strongroom__V1__IndexListResponse response = STRONGROOM__V1__INDEX_LIST_RESPONSE__INIT;
     Strongroom__V1__IndexStatus indexes[SR_INDEXES_MAX];
     Strongroom__V1__IndexStatus *list[SR_INDEXES_MAX];
+    Strongroom__Caller caller;
+    (void)api_identify(api, call, &caller);
+    bool sees_all = api_may_read_audit(api, call);
     for (size_t i = 0; i < state->n_indexes; i++) {
         indexes[i] = *state->indexes[i];
+        if (!sees_all && !sr_access_reads_pattern(api_access(api), &caller, indexes[i].keys)) {
+            continue;
+        }
         /* A member that has installed a snapshot lacks the entries of a failed build. */
         if (indexes[i].state != STRONGROOM__V1__INDEX_STATUS__STATE__FAILED) {
             indexes[i].records = sr_entries_count(store, indexes[i].id, SR_ENTRY_INDEXED);
             indexes[i].skipped = sr_entries_count(store, indexes[i].id, SR_ENTRY_SKIPPED);
         }
-        list[i] = &indexes[i];
+        api_redact_index(api, call, &indexes[i]);
+        list[response.n_indexes++] = &indexes[i];
     }
     response.indexes = list;
-    response.n_indexes = state->n_indexes;
     api_reply(api, call, sr_store_revision(store), &response.base);
 }
 
@@ -254,7 +261,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Index/Drop", &strongroom__v1__index_drop_request__descriptor, handle_drop,
      .flags = ADMIN_ONLY},
     {"/strongroom.v1.Index/List", &strongroom__v1__index_list_request__descriptor, handle_list,
-     .flags = ADMIN_ONLY | LINEARIZABLE},
+     .flags = LINEARIZABLE},
     {0},
 };
 

@@ -18,8 +18,8 @@ struct renewals {
     struct api_stream stream;
     struct sr_buf ids; /* int64_t lease IDs without a response, oldest first */
     size_t in_flight;  /* how many of them are in the current or last batch */
-    size_t permitted;  /* how many of them the permissions of users_epoch allow */
-    uint64_t users_epoch;
+    size_t permitted;  /* how many of them the permissions of access_version allow */
+    uint64_t access_version;
     struct sr_renewal_check *check; /* of the next one; may be NULL */
     bool is_caught_up;              /* a read index has followed the denial of the oldest */
     bool is_full;                   /* the client's next message was deferred */
@@ -56,9 +56,9 @@ static enum sr_api_error authorize(struct sr_api *api, struct renewals *renewals
     enum sr_api_error error = api_identify(api, renewals->stream.call, ret);
     error = error == SR_API_NONE && api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : error;
     ret->is_attributed = true; /* a renewal has no end user */
-    uint64_t epoch = sr_access_auth_state(api_access(api))->epoch;
-    if (error != SR_API_NONE || epoch != renewals->users_epoch) {
-        renewals->users_epoch = epoch;
+    uint64_t version = sr_access_version(api_access(api));
+    if (error != SR_API_NONE || version != renewals->access_version) {
+        renewals->access_version = version;
         renewals->permitted = 0;
         end_check(renewals);
     }

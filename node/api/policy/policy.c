@@ -9,10 +9,12 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "node/api/policy/describe_access.h"
 #include "node/config/backup.h"
 #include "node/config/config.h"
 #include "proto/command.h"
 #include "proto/message.h"
+#include "proto/pending_action.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/history/retention.h"
@@ -27,12 +29,34 @@ static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
                                                                       : flags | LINEARIZABLE;
 }
 
+/* Removes from @state what the caller may not learn: password hashes, and the keys in indexes. */
+static void redact(struct sr_api *api, const struct sr_call *call,
+                   Strongroom__V1__PolicyState *state)
+{
+    for (size_t i = 0; i < state->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = state->pending[i];
+        if (action->kind_case != SR_ACTION_KIND(ACCESS)) {
+            continue;
+        }
+        if (action->access->change_case == SR_AUTH_CHANGE_KIND(USER_ADD)) {
+            api_redact_hash(&action->access->user_add->hashedpassword);
+        } else if (action->access->change_case == SR_AUTH_CHANGE_KIND(USER_PASSWORD)) {
+            api_redact_hash(&action->access->user_password->hashedpassword);
+        }
+    }
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        api_redact_index(api, call, state->indexes[i]);
+    }
+}
+
 static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__PolicyGetResponse response = STRONGROOM__V1__POLICY_GET_RESPONSE__INIT;
     (void)message;
-    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
-    response.state = sr_unconst(state);
+    SR_SHARED const Strongroom__V1__PolicyState *current = sr_store_policy(api->env->store);
+    SR_SHARED Strongroom__V1__PolicyState *state = sr_shared_copy(&current->base);
+    redact(api, call, state);
+    response.state = state;
     response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
     SR_SHARED const Strongroom__V1__DictionaryState *stored =
         sr_system_record_message(api->env->store, SR_SYSTEM_DICTIONARIES);
@@ -108,6 +132,20 @@ static void handle_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMes
     decide(api, call, SR_POLICY_CHANGE(CANCEL, cancel, request), request->reason);
 }
 
+static void handle_open_emergency(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
+{
+    Strongroom__V1__EmergencyAccessRequest *request = (void *)message;
+    api_policy_propose(api, call, SR_POLICY_CHANGE(OPEN_EMERGENCY, open_emergency, request));
+}
+
+static void handle_close_emergency(struct sr_api *api, struct sr_call *call,
+                                   ProtobufCMessage *message)
+{
+    Strongroom__V1__EmergencyAccessRequest *request = (void *)message;
+    api_policy_propose(api, call, SR_POLICY_CHANGE(CLOSE_EMERGENCY, close_emergency, request));
+}
+
 static void handle_hold(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     api_policy_propose(api, call,
@@ -171,17 +209,25 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Policy/Apply", &strongroom__v1__policy_apply_request__descriptor, handle_apply,
      .flags = ADMIN_ONLY},
     {"/strongroom.v1.Policy/Confirm", &strongroom__v1__pending_action_request__descriptor,
-     handle_confirm, .flags = ADMIN_ONLY, .audit_name = "pending.confirm"},
+     handle_confirm, .flags = ADMIN_ONLY | PRIVACY, .audit_name = "pending.confirm"},
     {"/strongroom.v1.Policy/Cancel", &strongroom__v1__pending_action_request__descriptor,
-     handle_cancel, .flags = ADMIN_ONLY, .audit_name = "pending.cancel"},
+     handle_cancel, .flags = ADMIN_ONLY | PRIVACY, .audit_name = "pending.cancel"},
+    {"/strongroom.v1.Policy/DescribeAccess", &strongroom__v1__describe_access_request__descriptor,
+     api_describe_access, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {"/strongroom.v1.Policy/OpenEmergencyAccess",
+     &strongroom__v1__emergency_access_request__descriptor, handle_open_emergency,
+     .flags = ADMIN_ONLY, .audit_name = "policy.open_emergency"},
+    {"/strongroom.v1.Policy/CloseEmergencyAccess",
+     &strongroom__v1__emergency_access_request__descriptor, handle_close_emergency,
+     .flags = ADMIN_ONLY, .audit_name = "policy.close_emergency"},
     {"/strongroom.v1.Policy/Hold", &strongroom__v1__hold_request__descriptor, handle_hold,
-     .flags = ADMIN_ONLY},
+     .flags = ADMIN_ONLY | PRIVACY},
     {"/strongroom.v1.Policy/ReleaseHold", &strongroom__v1__hold_request__descriptor,
-     handle_release_hold, .flags = ADMIN_ONLY},
+     handle_release_hold, .flags = ADMIN_ONLY | PRIVACY},
     {"/strongroom.v1.Policy/ListHolds", &strongroom__v1__list_holds_request__descriptor,
      handle_list_holds, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Policy/Purge", &strongroom__v1__purge_request__descriptor, handle_purge,
-     .flags = ADMIN_ONLY},
+     .flags = ADMIN_ONLY | PRIVACY},
     {"/strongroom.v1.Policy/AddDictionary", &strongroom__v1__add_dictionary_request__descriptor,
      handle_add_dictionary, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Policy/RemoveDictionary",

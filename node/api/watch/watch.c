@@ -231,10 +231,11 @@ static void watch_check_users(struct api_watches *watches)
 {
     api_access_refresh(watches->api);
     const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(watches->api));
-    if (auth_state->epoch == watches->users_epoch) {
+    uint64_t updates = sr_access_updates(api_access(watches->api));
+    if (updates == watches->access_updates) {
         return;
     }
-    watches->users_epoch = auth_state->epoch;
+    watches->access_updates = updates;
     struct sr_list *next = NULL;
     for (struct sr_list *at = watches->streams.next; auth_state->enabled && at != &watches->streams;
          at = next) {

@@ -99,10 +99,10 @@ struct api_watches {
     struct sr_list streams;
     struct sr_list blocked;
     struct sr_list unsynced;
-    struct sr_list stalled; /* unsynced, and waiting for long_read to finish */
-    bool starts_at_oldest;  /* alternates: see watch_group.c */
-    uint64_t term;          /* for the headers of this iteration */
-    uint64_t users_epoch;   /* of the auth state that the watchers were checked against */
+    struct sr_list stalled;  /* unsynced, and waiting for long_read to finish */
+    bool starts_at_oldest;   /* alternates: see watch_group.c */
+    uint64_t term;           /* for the headers of this iteration */
+    uint64_t access_updates; /* sr_access_updates when the watchers were last checked */
     char rejection[WATCH_REJECTION_MAX];
 
     /* The reader for live watchers. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes the initial policy, the time that has elapsed, witnessed purges, steps of indexes, and
- * revocations. A failed proposal is retried in the next round.
+ * Proposes the initial policy, the time that has elapsed, witnessed purges, steps of indexes, the
+ * expiry of emergency accesses, and revocations. A failed proposal is retried in the next round.
  */
 #include "node/cluster/policy/task.h"
 
@@ -20,6 +20,7 @@
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/index/build.h"
+#include "storage/state/policy/emergency.h"
 #include "storage/state/policy/policy_state.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -164,6 +165,16 @@ static void advance_indexes(const struct sr_controller_loop_options *node)
     }
 }
 
+/* The controller's policy can be one round older than the state's, so apply decides again. */
+static void expire_emergencies(const struct sr_controller_loop_options *node,
+                               const Strongroom__V1__PolicyState *state)
+{
+    if (sr_emergencies_are_due(state, &node->config->policy, sr_clock_wall_ms())) {
+        (void)propose(node->proposer, node->config->name,
+                      SR_POLICY_CHANGE(EXPIRE_EMERGENCY, expire_emergency, true));
+    }
+}
+
 void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
 {
     struct sr_consensus_info info;
@@ -177,6 +188,7 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
     if (sr_policy_needs_init(node->store, state)) {
         init(node);
     } else {
+        expire_emergencies(node, state);
         count_time(task, node, &info, next_due_ms(node->store, state));
         finish_purges(task, node, state);
         advance_indexes(node);

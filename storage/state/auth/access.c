@@ -2,6 +2,9 @@
  *
  * Holds one unpacked version of users and sessions, indexed for lookups. A user's ranges are merged
  * on first use, and tokens are found in a sorted list of their hashes.
+ *
+ * The role root is no exception in the checks. It adds the ranges between the protected keys to its
+ * user's, so a request may span those and a grant.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +33,10 @@ struct rights {
 struct sr_access {
     struct sr_system_record *users_record; /* references; NULL: there is none */
     struct sr_system_record *sessions_record;
+    struct sr_system_record *policy_record;
+    struct sr_system_record *erasure_record;
+    struct sr_protected_keys *protected_keys;
+    uint64_t updates;
     struct sr_arena users_arena;
     struct sr_arena sessions_arena;
     const Strongroom__AuthState *users;
@@ -81,6 +88,37 @@ static void load_users(struct sr_access *access, struct sr_system_record *system
     record->revision = system_record == NULL ? 1 : record->revision;
     access->users = record;
     access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
+    access->updates++;
+}
+
+static const Strongroom__V1__PolicyState *policy_of(const struct sr_access *access)
+{
+    static const Strongroom__V1__PolicyState none = STRONGROOM__V1__POLICY_STATE__INIT;
+    return access->policy_record != NULL ? access->policy_record->message : &none;
+}
+
+/* These records change often, and their protected keys rarely. The merged ranges stay if they can.
+ */
+static void load_policy(struct sr_access *access, struct sr_system_record *policy,
+                        struct sr_system_record *erasure)
+{
+    bool had_emergencies = policy_of(access)->n_emergencies > 0;
+    struct sr_system_record *before[] = {access->policy_record, access->erasure_record};
+    access->policy_record = sr_system_record_ref(policy);
+    access->erasure_record = sr_system_record_ref(erasure);
+    sr_system_record_unref(before[0]);
+    sr_system_record_unref(before[1]);
+    struct sr_protected_keys *keys =
+        sr_protected_keys_new(policy_of(access), erasure != NULL ? erasure->message : NULL);
+    if (access->protected_keys != NULL && sr_protected_keys_equal(keys, access->protected_keys)) {
+        sr_protected_keys_free(keys);
+        access->updates += had_emergencies; /* one may have been closed */
+        return;
+    }
+    clear_ranges(access); /* those of root's users point into the old keys */
+    sr_protected_keys_free(access->protected_keys);
+    access->protected_keys = keys;
+    access->updates++;
 }
 
 static int compare_tokens(const void *a, const void *b)
@@ -140,6 +178,7 @@ struct sr_access *sr_access_new(void)
     struct sr_access *access = sr_zalloc(sizeof(*access));
     load_users(access, NULL);
     load_sessions(access, NULL);
+    load_policy(access, NULL, NULL);
     return access;
 }
 
@@ -156,40 +195,68 @@ void sr_access_free(struct sr_access *access)
     sr_arena_close(&access->sessions_arena);
     sr_system_record_unref(access->users_record);
     sr_system_record_unref(access->sessions_record);
+    sr_system_record_unref(access->policy_record);
+    sr_system_record_unref(access->erasure_record);
+    sr_protected_keys_free(access->protected_keys);
     sr_free(access);
 }
 
-bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
-                      struct sr_system_record *sessions)
+void sr_access_follow(struct sr_access *access, const struct sr_store *store)
 {
-    bool changed = users != access->users_record;
-    if (changed) {
+    struct sr_system_record *const *records = store->system_records;
+    if (records[SR_SYSTEM_USERS] != access->users_record) {
+        load_users(access, records[SR_SYSTEM_USERS]);
+    }
+    if (records[SR_SYSTEM_POLICY] != access->policy_record ||
+        records[SR_SYSTEM_ERASURE] != access->erasure_record) {
+        load_policy(access, records[SR_SYSTEM_POLICY], records[SR_SYSTEM_ERASURE]);
+    }
+}
+
+/* Whether @store has published another version of the record @id than @loaded, which may be NULL.
+ */
+static bool is_outdated(const struct sr_store *store, enum sr_system_record_id id,
+                        const struct sr_system_record *loaded)
+{
+    return atomic_load(&store->record_epochs[id]) != (loaded == NULL ? 0 : loaded->epoch);
+}
+
+void sr_access_refresh(struct sr_access *access, struct sr_store *store)
+{
+    if (is_outdated(store, SR_SYSTEM_USERS, access->users_record)) {
+        SR_AUTO_PTR(sr_system_record_unref)
+        struct sr_system_record *users = sr_system_record_published(store, SR_SYSTEM_USERS);
         load_users(access, users);
     }
-    if (sessions != access->sessions_record) {
+    if (is_outdated(store, SR_SYSTEM_SESSIONS, access->sessions_record)) {
+        SR_AUTO_PTR(sr_system_record_unref)
+        struct sr_system_record *sessions = sr_system_record_published(store, SR_SYSTEM_SESSIONS);
         load_sessions(access, sessions);
     }
-    return changed;
-}
-
-static uint64_t epoch_of(const struct sr_system_record *system_record)
-{
-    return system_record == NULL ? 0 : system_record->epoch;
-}
-
-bool sr_access_refresh(struct sr_access *access, struct sr_store *store)
-{
-    if (atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) == epoch_of(access->users_record) &&
-        atomic_load(&store->record_epochs[SR_SYSTEM_SESSIONS]) ==
-            epoch_of(access->sessions_record)) {
-        return false;
+    if (is_outdated(store, SR_SYSTEM_POLICY, access->policy_record) ||
+        is_outdated(store, SR_SYSTEM_ERASURE, access->erasure_record)) {
+        SR_AUTO_PTR(sr_system_record_unref)
+        struct sr_system_record *policy = sr_system_record_published(store, SR_SYSTEM_POLICY);
+        SR_AUTO_PTR(sr_system_record_unref)
+        struct sr_system_record *erasure = sr_system_record_published(store, SR_SYSTEM_ERASURE);
+        load_policy(access, policy, erasure);
     }
-    struct sr_system_record *users = sr_system_record_published(store, SR_SYSTEM_USERS);
-    struct sr_system_record *sessions = sr_system_record_published(store, SR_SYSTEM_SESSIONS);
-    bool changed = sr_access_update(access, users, sessions);
-    sr_system_record_unref(users);
-    sr_system_record_unref(sessions);
-    return changed;
+}
+
+/* A policy's version has at most 32 bits (sr_policy_state_check). */
+uint64_t sr_access_version(const struct sr_access *access)
+{
+    return (policy_of(access)->version << 32) + access->users->epoch;
+}
+
+uint64_t sr_access_updates(const struct sr_access *access)
+{
+    return access->updates;
+}
+
+const struct sr_protected_keys *sr_access_protected_keys(const struct sr_access *access)
+{
+    return access->protected_keys;
 }
 
 /* ---- Users and sessions ---- */
@@ -335,7 +402,9 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
                         struct rights *rights)
 {
     size_t bytes = 0;
-    size_t count = count_permissions(access, user, &bytes);
+    const struct sr_key_ranges *others = &access->protected_keys->others;
+    size_t implied = sr_access_is_root(access, user->name) ? others->count : 0;
+    size_t count = count_permissions(access, user, &bytes) + implied;
     if (access->range_count + count + 1 > RANGES_MAX) {
         clear_ranges(access);
     }
@@ -345,6 +414,10 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     struct sr_key_range *lists = sr_calloc(RANGE_SETS * count + 1, sizeof(*lists));
     for (size_t set = 0; set < RANGE_SETS; set++) {
         rights->of[set].list = lists + set * count;
+    }
+    for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
+        memcpy(rights->of[right].list, others->list, implied * sizeof(*lists));
+        rights->of[right].count = implied;
     }
     uint8_t *successor = rights->successors;
     for (size_t i = 0; i < user->n_roles; i++) {
@@ -382,13 +455,37 @@ static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom
     return !caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], range);
 }
 
+typedef bool range_test_fn(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
+
+/* Whether @test is true for @range and the subject of an emergency access of @caller. That belongs
+ * to the certificate: another administrator may have chosen the password of its user. */
+static bool has_emergency(const struct sr_access *access, const Strongroom__Caller *caller,
+                          const struct sr_key_range *range, range_test_fn *test)
+{
+    const Strongroom__V1__PolicyState *policy = policy_of(access);
+    for (size_t i = 0; caller->password_revision == 0 && i < policy->n_emergencies; i++) {
+        const Strongroom__V1__EmergencyAccess *emergency = policy->emergencies[i];
+        if (!emergency->is_open || strcmp(emergency->administrator, caller->user) != 0) {
+            continue;
+        }
+        SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+        sr_append_prefix_end(sr_bytes_from(emergency->subject), &end);
+        struct sr_key_range subject =
+            range_of(sr_bytes_from(emergency->subject), sr_buf_bytes(&end));
+        if (test(&(struct sr_key_ranges){&subject, 1}, range)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
                          struct sr_bytes key, struct sr_bytes range_end)
 {
     const struct sr_key_ranges *sets = sets_of(access, caller->user);
     struct sr_key_range range = range_of(key, range_end);
     return sets != NULL && (sr_key_ranges_overlap(&sets[SR_RIGHT_READ], &range) ||
-                            sr_access_is_root(access, caller->user));
+                            has_emergency(access, caller, &range, sr_key_ranges_overlap));
 }
 
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
@@ -408,5 +505,23 @@ bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *calle
         return false;
     }
     return sr_key_ranges_contain(&sets[right], &range) ||
-           (right != SR_RIGHT_ERASE && sr_access_is_root(access, caller->user));
+           (right == SR_RIGHT_READ && has_emergency(access, caller, &range, sr_key_ranges_contain));
+}
+
+bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller *caller,
+                             const char *pattern)
+{
+    const struct sr_bytes prefix = {(const uint8_t *)pattern, strcspn(pattern, "*")};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    sr_append_prefix_end(prefix, &end);
+    return caller != NULL &&
+           sr_access_permits(access, caller, SR_RIGHT_READ, prefix, sr_buf_bytes(&end));
+}
+
+bool sr_access_withholds(struct sr_access *access, const Strongroom__Caller *caller,
+                         const char *pattern)
+{
+    return access->users->enabled &&
+           sr_protected_keys_overlap_pattern(access->protected_keys, pattern) &&
+           !sr_access_reads_pattern(access, caller, pattern);
 }

@@ -135,8 +135,7 @@ static bool is_for_administrators(const Strongroom__Command *command)
            command->operation_case == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY ||
-           (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
-            command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK);
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH;
 }
 
 /* Whether @change requests or cancels an erasure. Both are in the member `erase` of its union. */
@@ -144,6 +143,27 @@ static bool is_request(const Strongroom__ErasureChange *change)
 {
     return change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE ||
            change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL;
+}
+
+bool sr_command_is_for_privacy_officers(const Strongroom__Command *command)
+{
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
+        return is_request(command->erasure) ||
+               command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM;
+    }
+    if (command->operation_case != STRONGROOM__COMMAND__OPERATION_POLICY) {
+        return false;
+    }
+    switch (command->policy->change_case) {
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_HOLD:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL:
+        return true;
+    default:
+        return false;
+    }
 }
 
 /* Whether @command is a step of an erasure that a rule denies, even to an administrator. */
@@ -201,6 +221,10 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     enum sr_api_error error = sr_access_identify(access, caller);
     if (error != SR_API_NONE) {
         return error;
+    }
+    if (sr_command_is_for_privacy_officers(command) &&
+        sr_access_has_role(access, caller->user, SR_ROLE_PRIVACY_OFFICER)) {
+        return SR_API_NONE;
     }
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:

@@ -17,13 +17,6 @@ static bool is_too_long(const char *name)
     return strnlen(name, SR_USER_NAME_BYTES_MAX + 1) > SR_USER_NAME_BYTES_MAX;
 }
 
-size_t sr_user_name_bytes_max(const char *name, bool no_password)
-{
-    return no_password && strncmp(name, SR_SPIFFE_PREFIX, strlen(SR_SPIFFE_PREFIX)) == 0
-               ? SR_ACTOR_BYTES_MAX
-               : SR_USER_NAME_BYTES_MAX;
-}
-
 static Strongroom__User *find_user(const Strongroom__AuthState *record, const char *name)
 {
     bool found = false;

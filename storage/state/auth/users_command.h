@@ -10,6 +10,7 @@
 #include <stddef.h>
 
 #include "base/alloc.h"
+#include "proto/access_change.h"
 #include "proto/api_error.h"
 #include "proto/users.pb-c.h"
 #include "storage/policy/policy.h"
@@ -49,8 +50,5 @@ size_t sr_users_find_name(char *const *names, size_t count, const char *name, bo
 void *sr_users_insert(struct sr_arena *arena, void *list, size_t count, size_t at,
                       const void *item);
 void sr_users_remove(void *list, size_t count, size_t at);
-
-/* The longest name that a user like this may have (proto/limits.h). */
-size_t sr_user_name_bytes_max(const char *name, bool no_password);
 
 #endif

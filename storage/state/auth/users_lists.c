@@ -43,12 +43,18 @@ size_t sr_users_find(const Strongroom__AuthState *record, const char *name, bool
 
 size_t sr_users_find_role(const Strongroom__AuthState *record, const char *name, bool *ret_found)
 {
-    size_t at = 0;
-    while (at < record->n_roles && strcmp(record->roles[at]->name, name) < 0) {
-        at++;
+    size_t from = 0;
+    size_t until = record->n_roles;
+    while (from < until) {
+        size_t middle = from + (until - from) / 2;
+        if (strcmp(record->roles[middle]->name, name) < 0) {
+            from = middle + 1;
+        } else {
+            until = middle;
+        }
     }
-    *ret_found = at < record->n_roles && strcmp(record->roles[at]->name, name) == 0;
-    return at;
+    *ret_found = from < record->n_roles && strcmp(record->roles[from]->name, name) == 0;
+    return from;
 }
 
 size_t sr_users_find_name(char *const *names, size_t count, const char *name, bool *ret_found)

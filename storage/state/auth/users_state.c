@@ -134,7 +134,7 @@ int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
     return sr_users_state_install(store, hash, users, err);
 }
 
-static bool is_too_large(const Strongroom__AuthState *users)
+bool sr_users_are_too_large(const Strongroom__AuthState *users)
 {
     return protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX;
 }
@@ -147,7 +147,7 @@ int sr_users_require_authentication(struct sr_store *store, struct sr_statehash 
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     Strongroom__AuthState *users = sr_users_state_copy(store, &arena);
     sr_users_enable_with_root(&arena, users);
-    *ret_error = is_too_large(users) ? SR_API_USERS_FULL : SR_API_NONE;
+    *ret_error = sr_users_are_too_large(users) ? SR_API_USERS_FULL : SR_API_NONE;
     return *ret_error == SR_API_NONE ? sr_users_state_install(store, hash, users, err) : SR_OK;
 }
 
@@ -164,7 +164,7 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     bool sessions_changed = false;
     sr_check(sessions != NULL); /* validated when it was installed */
     *ret_error = sr_users_execute(arena, users, rules, command, &users_changed);
-    if (*ret_error == SR_API_NONE && users_changed && is_too_large(users)) {
+    if (*ret_error == SR_API_NONE && users_changed && sr_users_are_too_large(users)) {
         *ret_error = SR_API_USERS_FULL;
     }
     if (*ret_error == SR_API_NONE) {

@@ -27,12 +27,15 @@ static inline bool sr_users_auth_enabled(const struct sr_store *store)
 
 /* Apply thread: unpacks the current users and roles into @arena, where the caller may edit them. */
 Strongroom__AuthState *sr_users_state_copy(const struct sr_store *store, struct sr_arena *arena);
+/* Whether @users exceeds SR_USERS_BYTES_MAX, and so must not be installed. */
+bool sr_users_are_too_large(const Strongroom__AuthState *users);
 /* Apply thread: makes @users, which has a later epoch, the current state, and stamps the control
  * rows in which it differs. Fails only if the store fails. */
 int sr_users_state_install(struct sr_store *store, struct sr_statehash *hash,
                            const Strongroom__AuthState *users, struct sr_err *err);
 
-/* The same for users that a takeover has merged. It also ends sessions, as sr_sessions_follow does.
+/* The same for users that a takeover has merged, or that a policy has declared. It also ends
+ * sessions, as sr_sessions_follow does.
  */
 int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
                            const Strongroom__AuthState *users, bool ends_all_sessions,

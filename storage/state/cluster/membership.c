@@ -164,7 +164,9 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
         return SR_API_NONE; /* a backup may need it */
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
-        command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE) {
+        (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE ||
+         command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CLOSE_EMERGENCY ||
+         command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_EXPIRE_EMERGENCY)) {
         return SR_API_NONE; /* the holder of a stolen certificate can raise an alarm */
     }
     if ((alarms & SR_ALARM_CORRUPT) != 0) {

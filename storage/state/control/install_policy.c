@@ -194,8 +194,12 @@ static bool still_applies(const struct sr_control_install *install,
     case SR_ACTION_KIND(DROP_INDEX):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
                                      sr_bytes_of(action->drop_index));
-    case SR_ACTION_KIND(PURGE): /* records have no rows */
-    case SR_ACTION_KIND(MERGE): /* the changes that it has carried over are earlier rows */
+    case SR_ACTION_KIND(ACCESS): /* a merge can give its user a password, or its role more users */
+        return sr_control_rows_of(&install->newer, SR_CONTROL_KIND(USER), SR_CONTROL_KIND(RULE))
+                   .count == 0;
+    case SR_ACTION_KIND(CREATE_INDEX): /* it changes nothing that exists */
+    case SR_ACTION_KIND(PURGE):        /* records have no rows */
+    case SR_ACTION_KIND(MERGE):        /* the changes that it has carried over are earlier rows */
         return true;
     case SR_ACTION_KIND(DISCARD): /* this cluster may lack what the requester had */
     default:

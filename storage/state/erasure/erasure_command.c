@@ -361,8 +361,8 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         return toggle(step, *hidden, err);
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
-        bool is_second =
-            sr_policy_may_confirm(step->change.store, hidden->requester, step->command->requester);
+        bool is_second = sr_policy_may_confirm(step->change.store, hidden->requester,
+                                               step->command->requester, true);
         step->error = is_second ? SR_API_NONE : SR_API_SECOND_APPROVER;
     } else if (sr_grace_period_left_ms(&step->builder->state, hidden) > 0) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */

@@ -80,8 +80,8 @@ void sr_index_editor_free(struct sr_index_editor *editor)
     }
 }
 
-enum sr_api_error sr_index_create(struct sr_index_editor *editor,
-                                  const Strongroom__V1__IndexCreateRequest *request)
+static enum sr_api_error define_index(struct sr_index_editor *editor,
+                                      const Strongroom__V1__IndexCreateRequest *request)
 {
     const Strongroom__V1__IndexStatus *old = sr_index_named(editor->state, request->name);
     if (old != NULL) {
@@ -103,14 +103,34 @@ enum sr_api_error sr_index_create(struct sr_index_editor *editor,
     index->field = request->field;
     index->unique = request->unique;
     editor->list[editor->state->n_indexes++] = index;
-    if (!sr_index_is_valid(index)) {
-        return SR_API_INDEX_INVALID;
+    return sr_index_is_valid(index) ? SR_API_NONE : SR_API_INDEX_INVALID;
+}
+
+enum sr_api_error sr_index_create(struct sr_index_editor *editor,
+                                  const Strongroom__V1__IndexCreateRequest *request)
+{
+    bool is_new = sr_index_named(editor->state, request->name) == NULL;
+    enum sr_api_error error = define_index(editor, request);
+    if (error == SR_API_NONE && is_new) {
+        /* Its counts and duplicates reveal facts about its records, as a compare does. */
+        struct sr_bytes fixed = {(const uint8_t *)request->keys, strcspn(request->keys, "*")};
+        sr_audit_keys_add_prefix(&editor->store->apply_context->audit.description.keys,
+                                 SR_AUDIT_COMPARE, fixed);
     }
-    /* Its counts and duplicates reveal facts about its records, as a compare does. */
-    struct sr_bytes fixed = {(const uint8_t *)index->keys, strcspn(index->keys, "*")};
-    sr_audit_keys_add_prefix(&editor->store->apply_context->audit.description.keys,
-                             SR_AUDIT_COMPARE, fixed);
-    return SR_API_NONE;
+    return error;
+}
+
+enum sr_api_error sr_indexes_check(struct sr_store *store, const Strongroom__V1__PolicyState *state,
+                                   const Strongroom__V1__IndexCreateRequest *requests, size_t count)
+{
+    Strongroom__V1__PolicyState copy = *state;
+    SR_AUTO_PTR(sr_index_editor_free)
+    struct sr_index_editor *editor = sr_index_editor_new(store, &copy);
+    enum sr_api_error error = SR_API_NONE;
+    for (size_t i = 0; error == SR_API_NONE && i < count; i++) {
+        error = define_index(editor, &requests[i]);
+    }
+    return error;
 }
 
 static void enter_state(Strongroom__V1__IndexStatus *index,

@@ -32,6 +32,11 @@ SR_DEFINE_AUTO_PTR(sr_index_editor_free, struct sr_index_editor *);
 /* The state also borrows from @request. INDEX_INVALID, INDEX_EXISTS, TOO_MANY_INDEXES. */
 enum sr_api_error sr_index_create(struct sr_index_editor *editor,
                                   const Strongroom__V1__IndexCreateRequest *request);
+/* Returns the first error that creating the @count @requests in @state would have. Changes nothing.
+ */
+enum sr_api_error sr_indexes_check(struct sr_store *store, const Strongroom__V1__PolicyState *state,
+                                   const Strongroom__V1__IndexCreateRequest *requests,
+                                   size_t count);
 /* INDEX_NOT_FOUND. */
 enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name);
 /* Runs one step of about @cost units, if any index is unfinished. The caller must install the

@@ -50,6 +50,16 @@ bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index)
            index->position.len <= SR_KEY_BYTES_MAX;
 }
 
+bool sr_index_definition_is_valid(const char *name, const char *keys, const char *field)
+{
+    Strongroom__V1__IndexStatus index = STRONGROOM__V1__INDEX_STATUS__INIT;
+    index.id = 1;
+    index.name = sr_unconst(name);
+    index.keys = sr_unconst(keys);
+    index.field = sr_unconst(field);
+    return sr_index_is_valid(&index);
+}
+
 bool sr_index_matches(const Strongroom__V1__IndexStatus *index, struct sr_bytes key)
 {
     size_t size = sr_subject_size(index->keys, key);

@@ -35,7 +35,8 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
     return permitted;
 }
 
-/* Not even root may write all keys if a rule requires attribution and the call lacks it. */
+/* Not even root may if some are protected, or if a rule requires attribution and the call lacks it.
+ */
 static bool may_write_all(struct sr_access *access, const Strongroom__Caller *caller)
 {
     return sr_access_permits(access, caller, SR_RIGHT_WRITE, SR_SMALLEST_KEY, SR_NO_END);
@@ -67,7 +68,7 @@ static uint64_t fingerprint_of(const struct access_check *check)
     const uint8_t *key = check->cost->view->store->hash_key;
     const uint64_t parts[] = {sr_siphash(key, sr_bytes_of(check->caller->user)),
                               (uint64_t)check->caller->is_attributed,
-                              sr_access_auth_state(check->access)->epoch};
+                              sr_access_version(check->access)};
     return sr_siphash(key, (struct sr_bytes){(const uint8_t *)parts, sizeof(parts)}) | 1;
 }
 

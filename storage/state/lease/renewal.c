@@ -21,7 +21,8 @@ bool sr_renewal_is_permitted(struct sr_store *store, struct sr_access *access,
 {
     static const struct sr_bytes all = {(const uint8_t *)"", 1};
     const Strongroom__AuthState *state = sr_access_auth_state(access);
-    return !state->enabled || sr_lease_has_renewer(store, lease, caller->user, state->epoch) ||
+    return !state->enabled ||
+           sr_lease_has_renewer(store, lease, caller->user, sr_access_version(access)) ||
            sr_access_permits(access, caller, SR_RIGHT_WRITE, all, all);
 }
 
@@ -57,8 +58,8 @@ int sr_renewal_check_step(struct sr_renewal_check *check, struct sr_view *view,
     sr_buf_wipe(&names->packed);
     names->count = 0;
     SR_TRY(status);
-    sr_lease_set_renewer(view->store, check->search.lease, caller->user,
-                         sr_access_auth_state(access)->epoch, check->index);
+    sr_lease_set_renewer(view->store, check->search.lease, caller->user, sr_access_version(access),
+                         check->index);
     return SR_OK;
 }
 
@@ -87,7 +88,7 @@ static void note_txn(struct sr_store *store, const char *user, uint64_t epoch,
 void sr_renewal_note_puts(struct sr_store *store, const struct sr_access *access,
                           const Strongroom__Command *command)
 {
-    uint64_t epoch = sr_access_auth_state(access)->epoch;
+    uint64_t epoch = sr_access_version(access);
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         note_put(store, command->user->user, epoch, command->put);
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {

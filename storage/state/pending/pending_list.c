@@ -87,4 +87,7 @@ void sr_pending_inherit(Strongroom__V1__PolicyState *state, uint64_t now_ms)
         state->pending[i]->elapsed_ms = 0;
         state->pending[i]->is_counting = false;
     }
+    for (size_t i = 0; i < state->n_emergencies; i++) {
+        state->emergencies[i]->is_open = false;
+    }
 }

@@ -42,7 +42,7 @@ void sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms);
 
 /* For a new cluster that is created at @now_ms. It may lack the last cancellations and requests of
  * its predecessor. So the grace periods of @state restart, and the IDs jump ahead like revisions.
- */
+ * Its emergency accesses are closed, because the predecessor may have done that. */
 void sr_pending_inherit(Strongroom__V1__PolicyState *state, uint64_t now_ms);
 
 #endif

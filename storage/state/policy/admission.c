@@ -6,6 +6,7 @@
 #include "storage/state/policy/admission.h"
 
 #include "storage/state/apply_internal.h"
+#include "storage/state/auth/users_state.h"
 
 /* Whether only a PolicyChange may do what @command does. */
 static bool bypasses_policy(const Strongroom__Command *command)
@@ -30,10 +31,26 @@ static bool is_former_administrator(const struct sr_policy *policy,
                      operation == STRONGROOM__COMMAND__OPERATION_BACKUP;
     bool uses_right = operation == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
                       operation == STRONGROOM__COMMAND__OPERATION_ERASURE ||
+                      operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
                       operation == STRONGROOM__COMMAND__OPERATION_COMPACTION;
     return caller != NULL && (needs_one || (uses_right && caller->administrator)) &&
            policy->cluster.administrators_count > 0 &&
            !sr_policy_lists_administrator(policy, command->actor);
+}
+
+bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__Command *command)
+{
+    const struct sr_policy *policy = sr_policy_current(store);
+    const struct sr_access *access = store->apply_context->access;
+    const Strongroom__Caller *caller = command->user;
+    if (policy == NULL || caller == NULL || !sr_command_is_for_privacy_officers(command) ||
+        !sr_users_auth_enabled(store) ||
+        !sr_access_has_role(access, caller->user, SR_ROLE_PRIVACY_OFFICER)) {
+        return false;
+    }
+    return policy->cluster.administrators_count > 0
+               ? !sr_policy_lists_administrator(policy, command->actor)
+               : !sr_access_is_root(access, caller->user);
 }
 
 enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command)
@@ -42,8 +59,14 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
     if (sr_policy_cache_revokes(&store->apply_context->policy, command->revocation_id)) {
         return SR_API_CERTIFICATE_REVOKED; /* the node that accepted the connection was lagging */
     }
-    return policy == NULL                             ? SR_API_NONE
-           : bypasses_policy(command)                 ? SR_API_POLICY_INVALID
-           : is_former_administrator(policy, command) ? SR_API_NOT_ADMINISTRATOR
-                                                      : SR_API_NONE;
+    if (policy == NULL) {
+        return SR_API_NONE;
+    }
+    if (bypasses_policy(command)) {
+        return SR_API_POLICY_INVALID;
+    }
+    return is_former_administrator(policy, command) &&
+                   !sr_policy_admits_only_as_officer(store, command)
+               ? SR_API_NOT_ADMINISTRATOR
+               : SR_API_NONE;
 }

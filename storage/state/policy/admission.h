@@ -11,5 +11,7 @@
 
 /* Returns why the policy forbids @command, or SR_API_NONE. */
 enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command);
+/* Whether the caller of @command is a privacy officer, who may send it, and no administrator. */
+bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__Command *command);
 
 #endif

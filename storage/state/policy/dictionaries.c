@@ -50,6 +50,11 @@ struct sr_dictionary *sr_dictionary_for_key(const struct sr_system_record *recor
     return NULL;
 }
 
+bool sr_dictionary_exists(const struct sr_store *store, const struct sr_dictionary_rule *rule)
+{
+    return find(store->system_records[SR_SYSTEM_DICTIONARIES], rule) != NULL;
+}
+
 bool sr_dictionaries_exist(const struct sr_store *store, const struct sr_policy *from,
                            const struct sr_policy *to)
 {

@@ -30,6 +30,8 @@ int sr_dictionary_state_check(const struct sr_store *store, struct sr_system_rec
  * policy may name missing ones, which must not block other changes. */
 bool sr_dictionaries_exist(const struct sr_store *store, const struct sr_policy *from,
                            const struct sr_policy *to);
+/* Whether the state has the dictionary that @rule names. */
+bool sr_dictionary_exists(const struct sr_store *store, const struct sr_dictionary_rule *rule);
 
 struct sr_dictionary_outcome {
     enum sr_api_error error; /* if it is set, nothing has changed */

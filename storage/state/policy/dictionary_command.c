@@ -5,6 +5,7 @@
 #include "storage/state/policy/dictionary_command.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/hex.h"
 #include "storage/state/policy/dictionaries.h"
@@ -25,11 +26,28 @@ static void report_dictionary(struct sr_policy_step *step, const char *operation
     }
 }
 
+/* Whether the policy names the missing dictionary @name for protected keys that the caller may not
+ * read. Whoever chooses its content and sees sizes could test those records for a text. */
+static bool supplies_for_protected_keys(const struct sr_policy_step *step, const char *name)
+{
+    const struct sr_policy *policy = step->current;
+    for (unsigned i = 0; i < policy->storage.dictionaries_count; i++) {
+        const struct sr_dictionary_rule *rule = &policy->storage.dictionaries[i];
+        if (strcmp(rule->name, name) == 0 && !sr_dictionary_exists(step->store, rule) &&
+            sr_access_withholds(sr_step_access(step), step->command->user, rule->keys)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int sr_dictionary_request_add(struct sr_policy_step *step,
                               const Strongroom__V1__AddDictionaryRequest *request)
 {
-    struct sr_dictionary_outcome outcome;
-    SR_TRY(sr_dictionary_add(step->store, request, &outcome, step->err));
+    struct sr_dictionary_outcome outcome = {.error = SR_API_PERMISSION_DENIED};
+    if (!supplies_for_protected_keys(step, request->name)) {
+        SR_TRY(sr_dictionary_add(step->store, request, &outcome, step->err));
+    }
     report_dictionary(step, "policy.add_dictionary", request->name, &outcome);
     step->dictionary_version = outcome.version;
     /* An initial or restored policy may name it already. */

@@ -13,7 +13,7 @@ struct sr_policy_step;
 
 /* Starts to build the index of @request. */
 int sr_index_request_create(struct sr_policy_step *step,
-                            const Strongroom__V1__IndexCreateRequest *request);
+                            Strongroom__V1__IndexCreateRequest *request);
 /* Starts to drop the index of @request. For a unique index that is ready, that is pending first. */
 int sr_index_request_drop(struct sr_policy_step *step,
                           const Strongroom__V1__IndexDropRequest *request);
@@ -21,6 +21,9 @@ int sr_index_request_drop(struct sr_policy_step *step,
 int sr_index_continue(struct sr_policy_step *step, size_t cost);
 
 /* For the pending @action that drops an index. */
+void sr_index_describe_create(const struct sr_policy_step *step,
+                              const Strongroom__V1__PendingAction *action);
+int sr_index_carry_out_create(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);
 void sr_index_describe_drop(const struct sr_policy_step *step,
                             const Strongroom__V1__PendingAction *action);
 int sr_index_carry_out_drop(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);

@@ -10,6 +10,8 @@
 #include "base/check.h"
 #include "proto/generation.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/policy/access_command.h"
+#include "storage/state/policy/admission.h"
 #include "storage/state/policy/discard.h"
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/index_command.h"
@@ -23,15 +25,18 @@ struct action_handlers {
     void (*describe)(const struct sr_policy_step *step,
                      const Strongroom__V1__PendingAction *action);
     sr_action_carry_out_fn *carry_out;
+    bool is_for_privacy_officers; /* they may confirm and cancel it too */
 };
 
 static const struct action_handlers kinds[] = {
-    [SR_ACTION_KIND(POLICY)] = {NULL, sr_settings_carry_out},
-    [SR_ACTION_KIND(DISCARD)] = {sr_discard_describe, sr_discard_carry_out},
-    [SR_ACTION_KIND(MERGE)] = {sr_merge_action_describe, sr_merge_action_carry_out},
-    [SR_ACTION_KIND(DROP_INDEX)] = {sr_index_describe_drop, sr_index_carry_out_drop},
-    [SR_ACTION_KIND(RELEASE_HOLD)] = {sr_hold_describe_release, sr_hold_carry_out_release},
-    [SR_ACTION_KIND(PURGE)] = {sr_purge_describe, sr_purge_decide},
+    [SR_ACTION_KIND(POLICY)] = {NULL, sr_settings_carry_out, false},
+    [SR_ACTION_KIND(DISCARD)] = {sr_discard_describe, sr_discard_carry_out, false},
+    [SR_ACTION_KIND(MERGE)] = {sr_merge_action_describe, sr_merge_action_carry_out, false},
+    [SR_ACTION_KIND(DROP_INDEX)] = {sr_index_describe_drop, sr_index_carry_out_drop, false},
+    [SR_ACTION_KIND(CREATE_INDEX)] = {sr_index_describe_create, sr_index_carry_out_create, false},
+    [SR_ACTION_KIND(ACCESS)] = {sr_access_describe, sr_access_carry_out, false},
+    [SR_ACTION_KIND(RELEASE_HOLD)] = {sr_hold_describe_release, sr_hold_carry_out_release, true},
+    [SR_ACTION_KIND(PURGE)] = {sr_purge_describe, sr_purge_decide, true},
 };
 
 /* A state with an action of an unknown kind is never installed (sr_policy_state_check). */
@@ -74,7 +79,8 @@ int sr_pending_confirm(struct sr_policy_step *step,
     struct sr_audit_description *description = sr_step_name_entry(step, operation);
     if (action == NULL) {
         step->error = SR_API_ACTION_NOT_PENDING;
-    } else if (sr_policy_may_confirm(step->store, action->requester, step->command->actor)) {
+    } else if (sr_policy_may_confirm(step->store, action->requester, step->command->actor,
+                                     handlers_of(action)->is_for_privacy_officers)) {
         SR_TRY(carry_out(step, action, operation));
     } else {
         step->error = SR_API_SECOND_APPROVER;
@@ -92,6 +98,10 @@ void sr_pending_cancel(struct sr_policy_step *step,
     struct sr_audit_description *description = sr_step_name_entry(step, operation);
     if (action == NULL) {
         step->error = SR_API_ACTION_NOT_PENDING;
+    } else if (!handlers_of(action)->is_for_privacy_officers &&
+               sr_policy_admits_only_as_officer(step->store, step->command)) {
+        step->error = SR_API_NOT_ADMINISTRATOR;
+        describe_action(step, operation, action);
     } else {
         sr_pending_remove(&step->pending, action);
         describe_action(step, operation, action);

@@ -5,11 +5,16 @@
  */
 #include "storage/state/policy/policy_command.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "storage/state/auth/users_state.h"
 #include "storage/state/kv/response.h"
+#include "storage/state/policy/access_command.h"
 #include "storage/state/policy/dictionary_command.h"
 #include "storage/state/policy/discard.h"
+#include "storage/state/policy/emergency.h"
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/index_command.h"
 #include "storage/state/policy/merge_action.h"
@@ -72,6 +77,14 @@ static int dispatch(struct sr_policy_step *step)
         return sr_index_request_drop(step, change->drop_index);
     case CHANGE(ADVANCE_INDEX):
         return sr_index_continue(step, change->advance_index);
+    case CHANGE(OPEN_EMERGENCY):
+        return sr_emergency_open(step, change->open_emergency);
+    case CHANGE(CLOSE_EMERGENCY):
+        sr_emergency_close(step, change->close_emergency);
+        return SR_OK;
+    case CHANGE(EXPIRE_EMERGENCY):
+        sr_emergency_expire(step);
+        return SR_OK;
     case CHANGE(HOLD):
         return sr_hold_place(step, change->hold);
     case CHANGE(RELEASE_HOLD):
@@ -120,12 +133,49 @@ static void step_close(struct sr_policy_step *step)
     sr_free(step->revoked);
     sr_index_editor_free(step->indexes);
     sr_policy_settings_close(&step->settings);
+    sr_policy_settings_close(&step->stored_settings);
     sr_policy_close(&step->policy);
     sr_retention_edit_close(&step->retention);
 }
 
-int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
-                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+/* Runs a command in its open @step, and writes its response. */
+typedef int step_fn(struct sr_policy_step *step, struct sr_reply *reply);
+
+static int run_policy_change(struct sr_policy_step *step, struct sr_reply *reply)
+{
+    step->error = check_command(step);
+    if (step->error == SR_API_NONE) {
+        SR_TRY(dispatch(step));
+    }
+    if (step->error == SR_API_NONE) {
+        respond(step, reply);
+    }
+    return SR_OK;
+}
+
+/* The response of a change that waits is the end of an error's text. */
+static int run_access_change(struct sr_policy_step *step, struct sr_reply *reply)
+{
+    /* Without the cluster's own policy, the grace period is not known yet. */
+    if (sr_policy_needs_init(step->store, &step->next)) {
+        step->error = SR_API_POLICY_UNKNOWN;
+    } else if (strlen(step->command->actor) > SR_ACTOR_BYTES_MAX) {
+        step->error = SR_API_POLICY_INVALID;
+    } else {
+        SR_TRY(sr_access_request(step, step->command->auth));
+    }
+    if (step->error == SR_API_NONE && step->pending_id != 0) {
+        char detail[48];
+        (void)snprintf(detail, sizeof(detail), ": pending action %" PRIu64, step->pending_id);
+        sr_buf_append_text(&reply->buf, detail);
+    }
+    return SR_OK;
+}
+
+/* @ret_pending_id gets the ID of the action that now waits, or 0. */
+static int run_step(struct sr_change *change, const Strongroom__Command *command, step_fn *run,
+                    struct sr_reply *reply, uint64_t *ret_pending_id, enum sr_api_error *ret_error,
+                    struct sr_err *err)
 {
     struct sr_store *store = change->store;
     SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
@@ -141,15 +191,37 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                                   .err = err};
     sr_pending_open(&step.pending, &step.next);
     step.indexes = sr_index_editor_new(store, &step.next);
-    step.error = check_command(&step);
+    SR_TRY(run(&step, reply));
     if (step.error == SR_API_NONE) {
-        SR_TRY(dispatch(&step));
-    }
-    if (step.error == SR_API_NONE) {
-        respond(&step, reply);
         SR_TRY(sr_policy_state_install_holds(store, step.next, step.retention.holds, err));
     }
+    *ret_pending_id = step.pending_id;
     *ret_error = step.error;
+    return SR_OK;
+}
+
+int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
+                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    uint64_t pending_id = 0;
+    return run_step(change, command, run_policy_change, reply, &pending_id, ret_error, err);
+}
+
+int sr_policy_apply_access(struct sr_change *change, const Strongroom__Command *command,
+                           struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_store *store = change->store;
+    if (!sr_access_command_widens(store, command)) {
+        return sr_users_apply(store, store->apply_context->hash, command->auth, command->wall_ms,
+                              ret_error, err);
+    }
+    uint64_t pending_id = 0;
+    SR_TRY(run_step(change, command, run_access_change, reply, &pending_id, ret_error, err));
+    /* etcd's responses have no field for this. A client that got a success would switch to a
+     * password or a grant that does not work yet. */
+    if (*ret_error == SR_API_NONE && pending_id != 0) {
+        *ret_error = SR_API_ACCESS_PENDING;
+    }
     return SR_OK;
 }
 

@@ -12,6 +12,11 @@
 /* Executes @command, which is a PolicyChange. */
 int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
+/* Executes @command, which is an AuthChange. If that becomes a pending action, @ret_error is
+ * SR_API_ACCESS_PENDING, and @reply has the end of its text. */
+int sr_policy_apply_access(struct sr_change *change, const Strongroom__Command *command,
+                           struct sr_reply *reply, enum sr_api_error *ret_error,
+                           struct sr_err *err);
 /* Restarts the grace periods after a promotion, which may lose cancellations. */
 int sr_policy_restart_actions(struct sr_store *store, uint64_t now_ms, struct sr_err *err);
 

@@ -14,8 +14,11 @@
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/auth/users_state.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/index/extract.h"
+#include "storage/state/policy/access_command.h"
+#include "storage/state/policy/emergency.h"
 #include "storage/state/policy/merge_action.h"
 #include "storage/state/policy/purge.h"
 
@@ -49,6 +52,11 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
         return sr_merge_action_is_valid(action->merge);
     case SR_ACTION_KIND(DROP_INDEX):
         return action->drop_index[0] != 0;
+    case SR_ACTION_KIND(ACCESS):
+        return sr_access_action_is_valid(action->access);
+    case SR_ACTION_KIND(CREATE_INDEX):
+        return sr_index_definition_is_valid(action->create_index->name, action->create_index->keys,
+                                            action->create_index->field);
     case SR_ACTION_KIND(RELEASE_HOLD):
         return true; /* checked again when it is carried out */
     case SR_ACTION_KIND(PURGE):
@@ -72,6 +80,7 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
                     state->n_finished_purges <= SR_PENDING_ACTIONS_MAX &&
                     state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
+                    sr_emergencies_are_valid(state) &&
                     are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         is_valid = is_valid_action(state->pending[i]);
@@ -209,11 +218,17 @@ const struct sr_policy *sr_policy_current(struct sr_store *store)
 }
 
 /* A user without a certificate is no first person, because an administrator can create it.
- * Likewise, the role root does not make a second one, because the requester can grant it. */
-bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver)
+ * Likewise, the role root does not make a second one, because the requester can grant it. Granting
+ * the role privacy-officer is a pending action wherever there are subjects. */
+bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver,
+                           bool is_for_privacy_officers)
 {
     const struct sr_policy *policy = sr_policy_current(store);
-    return (policy == NULL || sr_policy_lists_administrator(policy, approver)) &&
+    const struct sr_access *access = store->apply_context->access;
+    bool is_officer = is_for_privacy_officers && sr_users_auth_enabled(store) &&
+                      sr_access_protected_keys(access)->ranges.count > 0 &&
+                      sr_access_has_role(access, approver, SR_ROLE_PRIVACY_OFFICER);
+    return (policy == NULL || sr_policy_lists_administrator(policy, approver) || is_officer) &&
            strcmp(requester, approver) != 0 &&
            strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) != 0;
 }

@@ -12,6 +12,7 @@
 
 #include "storage/policy/diff.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/policy/declared.h"
 #include "storage/state/policy/policy_effects.h"
 #include "storage/state/policy/step_internal.h"
 
@@ -68,8 +69,10 @@ static bool load(struct sr_policy_step *step, Strongroom__V1__PolicySetting *con
 /* Makes step->policy the policy. The caller then names the audit entry. */
 static int replace_policy(struct sr_policy_step *step)
 {
-    step->next.settings = step->settings.request.settings;
-    step->next.n_settings = step->settings.request.n_settings;
+    const struct sr_policy stored = sr_policy_without_declarations(&step->policy);
+    sr_policy_settings_open(&step->stored_settings, &stored);
+    step->next.settings = step->stored_settings.request.settings;
+    step->next.n_settings = step->stored_settings.request.n_settings;
     step->next.version++;
     sr_retention_follow(&step->retention, &step->next, step->current, &step->policy,
                         step->change->compact_revision, step->command->wall_ms);
@@ -86,13 +89,44 @@ int sr_settings_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAc
         return SR_OK;
     }
     step->error = sr_policy_check_effects(step->store, step->current, &step->policy);
+    if (step->error == SR_API_NONE) {
+        (void)sr_declared_check(step, false);
+    }
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
     SR_TRY(replace_policy(step));
+    SR_TRY(sr_declared_apply(step, action->requester));
     /* The effects have had entries of their own, which has cleared the description of this one. */
     sr_step_name_action(step, step->operation, action);
     return describe_version(step, step->operation);
+}
+
+/* Applies the initial policy @request. A cluster that was restored with --new-policy ignores its
+ * declarations: a node's file can be years old, and would bring revoked grants back. */
+static int apply_initial(struct sr_policy_step *step,
+                         const Strongroom__V1__PolicyApplyRequest *request)
+{
+    if (!load(step, request->settings, request->n_settings)) {
+        return SR_OK;
+    }
+    bool is_new_store = step->next.epoch == 0;
+    if (is_new_store) {
+        (void)sr_declared_check(step, false);
+    }
+    /* Users that were imported from etcd can conflict with them, but the cluster needs its policy.
+     */
+    enum sr_api_error conflict = SR_TAKE(step->error);
+    SR_TRY(replace_policy(step));
+    if (is_new_store && conflict == SR_API_NONE) {
+        SR_TRY(sr_declared_apply(step, "cluster.initial_policy"));
+        step->next.widened_ms = 0; /* no administrator has done that, so it fires no alert */
+    }
+    SR_TRY(describe_version(step, "policy.init"));
+    if (conflict != SR_API_NONE) {
+        sr_audit_detail(sr_step_entry(step), "declarations", "%s", sr_audit_outcome(conflict));
+    }
+    return SR_OK;
 }
 
 /* An inherited policy stays. Its effects are applied again, because a restore takes the audit state
@@ -104,12 +138,7 @@ int sr_settings_init(struct sr_policy_step *step, const Strongroom__V1__PolicyAp
         sr_pending_inherit(&step->next, step->command->wall_ms);
     }
     if (step->next.version == 0) {
-        if (load(step, request->settings, request->n_settings)) {
-            SR_TRY(replace_policy(step));
-        }
-        if (step->error == SR_API_NONE) {
-            SR_TRY(describe_version(step, "policy.init"));
-        }
+        SR_TRY(apply_initial(step, request));
     } else {
         if (sr_policy_needs_init(step->store, &step->next)) {
             SR_TRY(sr_policy_apply_effects(step->change, step->command, step->current,
@@ -121,13 +150,23 @@ int sr_settings_init(struct sr_policy_step *step, const Strongroom__V1__PolicyAp
     return SR_OK;
 }
 
+static bool declare_the_same(const struct sr_policy *a, const struct sr_policy *b)
+{
+    const struct sr_policy first = {
+        .access = a->access, .indexes = a->indexes, .indexes_count = a->indexes_count};
+    const struct sr_policy second = {
+        .access = b->access, .indexes = b->indexes, .indexes_count = b->indexes_count};
+    return sr_policy_id(&first) == sr_policy_id(&second);
+}
+
 static bool is_same_policy(const struct sr_policy_step *step,
                            const Strongroom__V1__PendingAction *action)
 {
     struct sr_policy pending;
     bool is_same = sr_policy_unpack(action->policy->settings, action->policy->n_settings, &pending,
                                     &(struct sr_err){0}) == SR_OK &&
-                   sr_policy_compare(&pending, &step->policy, NULL, NULL) == SR_POLICY_SAME;
+                   sr_policy_compare(&pending, &step->policy, NULL, NULL) == SR_POLICY_SAME &&
+                   declare_the_same(&pending, &step->policy);
     sr_policy_close(&pending);
     return is_same;
 }
@@ -139,6 +178,7 @@ static int request_policy(struct sr_policy_step *step, Strongroom__V1__PendingAc
         return SR_OK;
     }
     sr_step_name_action(step, "pending.request", action);
+    (void)sr_declared_check(step, true);
     return describe_policy(step);
 }
 
@@ -163,13 +203,19 @@ int sr_settings_apply(struct sr_policy_step *step,
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    sr_pending_remove(&step->pending, earlier);
-    if (order == SR_POLICY_WEAKER && step->current->erasure.grace_period_ms > 0) {
+    sr_pending_remove(&step->pending, earlier); /* first, so that it guards no user or role */
+    enum sr_policy_order declared = sr_declared_check(step, false);
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    if ((order == SR_POLICY_WEAKER || declared == SR_POLICY_WEAKER) &&
+        step->current->erasure.grace_period_ms > 0) {
         SR_TRY(request_policy(step, wanted));
     } else {
         if (order != SR_POLICY_SAME) {
             SR_TRY(replace_policy(step));
         }
+        SR_TRY(sr_declared_apply(step, sr_step_requester(step)));
         SR_TRY(describe_version(step, "policy.apply"));
     }
     if (earlier != NULL) {

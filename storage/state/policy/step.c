@@ -32,6 +32,11 @@ void sr_step_name_action(struct sr_policy_step *step, const char *operation,
     sr_audit_detail_text(description, "requester", action->requester);
 }
 
+struct sr_access *sr_step_access(const struct sr_policy_step *step)
+{
+    return step->store->apply_context->access; /* execute.c has updated it */
+}
+
 char *sr_step_requester(struct sr_policy_step *step)
 {
     const Strongroom__Command *command = step->command;

@@ -47,8 +47,11 @@ struct sr_policy_step {
     struct sr_retention_edit retention; /* the legal holds and the retained patterns */
 
     /* The memory of the next state. */
-    struct sr_policy policy;            /* the one that is requested or carried out */
-    struct sr_policy_settings settings; /* of that policy */
+    struct sr_policy policy;                   /* the one that is requested or carried out */
+    struct sr_policy_settings settings;        /* of that policy */
+    struct sr_policy_settings stored_settings; /* the same, without its declarations */
+    Strongroom__V1__EmergencyAccess emergency;
+    Strongroom__V1__EmergencyAccess *emergencies[SR_EMERGENCIES_MAX];
     struct sr_discard discard;
     Strongroom__V1__PendingPurge purge;
     struct sr_purge_scope purge_scope;
@@ -70,6 +73,9 @@ struct sr_audit_description *sr_step_name_entry(struct sr_policy_step *step, con
 /* Names the entry, and adds what every kind of @action has: its ID and its requester. */
 void sr_step_name_action(struct sr_policy_step *step, const char *operation,
                          const Strongroom__V1__PendingAction *action);
+
+/* Returns the permissions before the command. They are valid until the next command. */
+struct sr_access *sr_step_access(const struct sr_policy_step *step);
 
 /* Returns the certificate or else the user that has sent the command, valid as long as @step. */
 char *sr_step_requester(struct sr_policy_step *step);

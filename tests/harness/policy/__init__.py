@@ -5,7 +5,7 @@ import json
 
 import yaml
 
-KEYS = """audit auth erasure backup cluster.administrators cluster.sealers cluster.takeover_keys cluster.preferred_zones
+KEYS = """access indexes audit auth erasure backup cluster.administrators cluster.sealers cluster.takeover_keys cluster.preferred_zones
 cluster.zone_failure_tolerance cluster.consistency_check_interval encryption.master_key.max_age encryption.data_key
 encryption.backup_secret client.max_request_bytes client.max_txn_ops client.share_percent storage.quota_bytes
 storage.dictionaries storage.history_retention storage.history_retention_revisions""".split()
@@ -30,7 +30,7 @@ def split(config):
     policy = {}
     for name in KEYS:
         value = pop(own, name)
-        if isinstance(value, dict) and name != "backup":
+        if isinstance(value, dict) and name not in ("backup", "access"):
             policy.update({f"{name}.{key}": inner for key, inner in value.items()})
         elif value is not None:
             policy[name] = value

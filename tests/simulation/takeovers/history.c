@@ -49,7 +49,7 @@ const char *history_kind(unsigned fact)
 static bool has_user(struct sr_store *store, const char *name)
 {
     struct sr_access *access = sr_access_new();
-    (void)sr_access_refresh(access, store);
+    sr_access_refresh(access, store);
     bool is_found = sr_access_user(access, name) != NULL;
     sr_access_free(access);
     return is_found;

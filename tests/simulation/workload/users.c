@@ -207,7 +207,7 @@ static bool identify(struct user *user, Strongroom__Caller *ret)
     bool logs_in = user->call.kind == CALL_LOGIN;
     bool has_token = !logs_in && user->call.password != 0;
     uint8_t hash[SR_SESSION_TOKEN_BYTES];
-    (void)sr_access_refresh(access, user->member->store);
+    sr_access_refresh(access, user->member->store);
     users_token_hash(user->token, hash);
     const Strongroom__User *record = sr_access_user(access, users_name(user->call.user));
     if (record == NULL || !sr_access_auth_state(access)->enabled ||

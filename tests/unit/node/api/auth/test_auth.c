@@ -288,7 +288,7 @@ static uint64_t used_ms(struct world *world)
 {
     size_t count = 0;
     struct sr_access *access = sr_access_new();
-    (void)sr_access_refresh(access, world->store);
+    sr_access_refresh(access, world->store);
     const struct sr_user_session *sessions = sr_access_sessions(access, &count);
     assert_int_equal(count, 1);
     uint64_t date_ms = sessions[0].record->used_ms;
@@ -395,7 +395,7 @@ static struct test_call *start_login(struct world *world, const char *password)
 static bool is_locked(struct world *world)
 {
     struct sr_access *access = sr_access_new();
-    (void)sr_access_refresh(access, world->store);
+    sr_access_refresh(access, world->store);
     SR_AUTO(sr_policy_cache_close) struct sr_policy_cache cache = {0};
     sr_policy_cache_refresh(&cache, world->store);
     bool locked = sr_access_is_locked(access, &cache.policy.auth, "anna", sr_clock_wall_ms());

@@ -24,7 +24,7 @@ static struct sr_access *access_of(struct fixture *fixture)
         access = NULL;
         return NULL;
     }
-    (void)sr_access_refresh(access, fixture->store);
+    sr_access_refresh(access, fixture->store);
     return access;
 }
 

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Names the built-in roles, and describes a change of users or roles (AuthChange in users.proto)
+ * for whoever reviews it. All functions are pure.
+ */
+#ifndef SR_PROTO_ACCESS_CHANGE_H
+#define SR_PROTO_ACCESS_CHANGE_H
+
+#include "proto/message.h"
+#include "proto/users.pb-c.h"
+
+/* The built-in roles permit methods by their names alone (docs/operations/users.md). */
+#define SR_ROOT                   "root" /* also a user; it covers all keys that are not protected */
+#define SR_ROLE_AUDIT             "audit"
+#define SR_ROLE_COMPACT           "compact"
+#define SR_ROLE_EXPORT            "export"
+#define SR_ROLE_PRIVACY_OFFICER   "privacy-officer"
+
+#define SR_AUTH_CHANGE_KIND(KIND) STRONGROOM__AUTH_CHANGE__CHANGE_##KIND
+
+bool sr_role_is_built_in(const char *role);
+/* The longest name that a user like this may have (proto/limits.h). */
+size_t sr_user_name_bytes_max(const char *name, bool no_password);
+
+/* These return the name that @change has, which belongs to it, or NULL if it has none. */
+const char *sr_access_change_user(const Strongroom__AuthChange *change);
+const char *sr_access_change_role(const Strongroom__AuthChange *change);
+
+/* Appends a phrase such as `grant the role "care" to the user "nurse"` to @out, without a NUL. It
+ * is printable ASCII, and no name can pass for another part of it. It omits the hash of a password.
+ *
+ * The phrase identifies a pending action (sr_action_append_object), and so its control row.
+ * Changing it changes that format. */
+void sr_access_change_describe(const Strongroom__AuthChange *change, struct sr_buf *out);
+
+/* Appends etcd's range end for the keys that begin with @prefix. One zero byte means no end. */
+void sr_append_prefix_end(struct sr_bytes prefix, struct sr_buf *out);
+
+#endif

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks what a file alone shows about its declarations. A new cluster applies its initial policy
+ * with no client to report to, so a mistake in it must stop the node's start instead.
+ */
+#include "storage/policy/declarations.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/access_change.h"
+#include "proto/limits.h"
+
+const struct sr_declared_user *sr_declared_user(const struct sr_declared_access *access,
+                                                const char *name)
+{
+    for (unsigned i = 0; i < access->users_count; i++) {
+        if (strcmp(access->users[i].name, name) == 0) {
+            return &access->users[i];
+        }
+    }
+    return NULL;
+}
+
+const struct sr_declared_role *sr_declared_role(const struct sr_declared_access *access,
+                                                const char *name)
+{
+    for (unsigned i = 0; i < access->roles_count; i++) {
+        if (strcmp(access->roles[i].name, name) == 0) {
+            return &access->roles[i];
+        }
+    }
+    return NULL;
+}
+
+Strongroom__V1__IndexCreateRequest sr_declared_index_request(const struct sr_declared_index *index)
+{
+    Strongroom__V1__IndexCreateRequest request = STRONGROOM__V1__INDEX_CREATE_REQUEST__INIT;
+    request.name = index->name;
+    request.keys = index->keys;
+    request.field = index->field;
+    request.unique = index->unique;
+    return request;
+}
+
+static int check_user(const struct sr_config_source *source,
+                      const struct sr_declared_access *access, unsigned index, struct sr_err *err)
+{
+    const struct sr_declared_user *user = &access->users[index];
+    char path[SR_CONFIG_PATH_MAX];
+    (void)snprintf(path, sizeof(path), "access.users[%u].name", index);
+    if (sr_declared_user(access, user->name) != user) {
+        return sr_config_reject(source, err, path, "another user has this name");
+    }
+    if (strlen(user->name) > sr_user_name_bytes_max(user->name, !user->password)) {
+        return sr_config_reject(source, err, path,
+                                "longer than %d bytes, and not a SPIFFE ID without a password",
+                                SR_USER_NAME_BYTES_MAX);
+    }
+    for (unsigned i = 0; i < user->roles_count; i++) {
+        if (sr_declared_role(access, user->roles[i]) == NULL &&
+            !sr_role_is_built_in(user->roles[i])) {
+            (void)snprintf(path, sizeof(path), "access.users[%u].roles[%u]", index, i);
+            return sr_config_reject(source, err, path,
+                                    "neither a built-in role nor one in access.roles");
+        }
+    }
+    return SR_OK;
+}
+
+int sr_declarations_validate(const struct sr_config_source *source, const struct sr_policy *policy,
+                             struct sr_err *err)
+{
+    const struct sr_declared_access *access = policy->access;
+    char path[SR_CONFIG_PATH_MAX];
+    for (unsigned i = 0; access != NULL && i < access->users_count; i++) {
+        SR_TRY(check_user(source, access, i, err));
+    }
+    for (unsigned i = 0; access != NULL && i < access->roles_count; i++) {
+        if (sr_declared_role(access, access->roles[i].name) != &access->roles[i]) {
+            (void)snprintf(path, sizeof(path), "access.roles[%u].name", i);
+            return sr_config_reject(source, err, path, "another role has this name");
+        }
+    }
+    for (unsigned i = 0; i < policy->indexes_count; i++) {
+        for (unsigned k = 0; k < i; k++) {
+            if (strcmp(policy->indexes[k].name, policy->indexes[i].name) == 0) {
+                (void)snprintf(path, sizeof(path), "indexes[%u].name", i);
+                return sr_config_reject(source, err, path, "another index has this name");
+            }
+        }
+    }
+    return SR_OK;
+}

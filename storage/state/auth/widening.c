@@ -1,0 +1,268 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Classifies one change of users or roles.
+ *
+ * Access is a chain: a credential, its user, a role, a permission. A change widens access if it
+ * adds a link to a chain that leads to the keys in scope:
+ *
+ * - a permission or the rule `erase` on those keys, even for a role that has no users yet;
+ * - a *guarded* role for a user. That is one with such a permission, or a built-in one;
+ * - a password for a *guarded* user, which is one with a guarded role.
+ *
+ * Disabling authentication and lifting require-attribution widen access too.
+ *
+ * A user or role that a pending action names is guarded already. Otherwise a thief could add a link
+ * after the review of that action, and its confirmation would complete the chain.
+ */
+#include "storage/state/auth/widening.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "proto/pending_action.h"
+#include "storage/state/auth/users_command.h"
+
+#define RULE(KIND) STRONGROOM__V1__RULE__KIND__##KIND
+
+static const Strongroom__User *find_user(const struct sr_widening_scope *scope, const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find(scope->users, name, &found);
+    return found ? scope->users->users[at] : NULL;
+}
+
+static const Strongroom__Role *find_role(const struct sr_widening_scope *scope, const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(scope->users, name, &found);
+    return found ? scope->users->roles[at] : NULL;
+}
+
+static bool overlaps(const struct sr_key_ranges *ranges, ProtobufCBinaryData key,
+                     ProtobufCBinaryData range_end)
+{
+    struct sr_key_range range = sr_key_range_of(sr_bytes_from(key), sr_bytes_from(range_end), NULL);
+    return sr_key_ranges_overlap(ranges, &range);
+}
+
+/* ---- Guarded users and roles ---- */
+
+/* Whether the pending @policy declares @name in @list, such as "access.users[". */
+static bool declares(const Strongroom__V1__PolicyApplyRequest *policy, const char *list,
+                     const char *name)
+{
+    for (size_t i = 0; i < policy->n_settings; i++) {
+        const Strongroom__V1__PolicySetting *setting = policy->settings[i];
+        if (strncmp(setting->path, list, strlen(list)) == 0 &&
+            strcmp(strrchr(setting->path, '.'), ".name") == 0 &&
+            strcmp(setting->value, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @name_of returns the user or the role of a change, and @list has the declarations of that kind.
+ */
+static bool is_pending(const struct sr_widening_scope *scope, const char *name,
+                       const char *(*name_of)(const Strongroom__AuthChange *), const char *list)
+{
+    for (size_t i = 0; i < scope->policy->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = scope->policy->pending[i];
+        const char *named =
+            action->kind_case == SR_ACTION_KIND(ACCESS) ? name_of(action->access) : NULL;
+        if ((named != NULL && strcmp(named, name) == 0) ||
+            (action->kind_case == SR_ACTION_KIND(POLICY) && declares(action->policy, list, name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_guarded_role(const struct sr_widening_scope *scope, const char *name)
+{
+    const Strongroom__Role *role = find_role(scope, name);
+    for (size_t i = 0; role != NULL && i < role->n_permissions; i++) {
+        if (overlaps(scope->keys, role->permissions[i]->key, role->permissions[i]->range_end)) {
+            return true;
+        }
+    }
+    for (size_t i = 0; role != NULL && i < role->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = role->rules[i];
+        if (rule->kind == RULE(ERASE) && overlaps(scope->keys, rule->key, rule->range_end)) {
+            return true;
+        }
+    }
+    return sr_role_is_built_in(name) ||
+           is_pending(scope, name, sr_access_change_role, "access.roles[");
+}
+
+static bool is_guarded_user(const struct sr_widening_scope *scope, const char *name)
+{
+    const Strongroom__User *user = find_user(scope, name);
+    for (size_t i = 0; user != NULL && i < user->n_roles; i++) {
+        if (is_guarded_role(scope, user->roles[i])) {
+            return true;
+        }
+    }
+    return is_pending(scope, name, sr_access_change_user, "access.users[");
+}
+
+/* ---- Attribution ---- */
+
+/* The joined ranges in scope on which a role requires attribution. */
+struct attributed {
+    struct sr_key_ranges ranges;
+    struct sr_buf successors; /* the ends of single keys */
+};
+
+static void attributed_close(struct attributed *attributed)
+{
+    sr_free(attributed->ranges.list);
+    sr_buf_close(&attributed->successors);
+}
+
+static struct attributed attributed_of(const struct sr_widening_scope *scope,
+                                       const Strongroom__Role *role)
+{
+    struct attributed attributed = {.ranges.list =
+                                        sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range))};
+    size_t bytes = 1;
+    for (size_t i = 0; i < role->n_rules; i++) {
+        bytes += role->rules[i]->key.len + 1;
+    }
+    uint8_t *successor = sr_buf_extend(&attributed.successors, bytes);
+    for (size_t i = 0; i < role->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = role->rules[i];
+        if (rule->kind == RULE(REQUIRE_ATTRIBUTION) &&
+            overlaps(scope->keys, rule->key, rule->range_end)) {
+            attributed.ranges.list[attributed.ranges.count++] = sr_key_range_of(
+                sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), successor);
+            successor += rule->key.len + 1;
+        }
+    }
+    sr_key_ranges_join(&attributed.ranges);
+    return attributed;
+}
+
+static bool is_exposed(const struct attributed *lifted, const struct attributed *kept,
+                       ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+{
+    struct sr_key_range range = sr_key_range_of(sr_bytes_from(key), sr_bytes_from(range_end), NULL);
+    return sr_key_ranges_overlap(&lifted->ranges, &range) &&
+           !sr_key_ranges_contain(&kept->ranges, &range);
+}
+
+/* Whether @role permits anything in the @lifted ranges without requiring attribution itself. */
+static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Role *role,
+                    const struct attributed *lifted)
+{
+    SR_AUTO(attributed_close) struct attributed kept = attributed_of(scope, role);
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        if (is_exposed(lifted, &kept, role->permissions[i]->key, role->permissions[i]->range_end)) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < role->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = role->rules[i];
+        if (rule->kind == RULE(ERASE) && is_exposed(lifted, &kept, rule->key, rule->range_end)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether losing the role @name lifts require-attribution for @user_name, or with NULL for any
+ * user. A role's rule also restricts what the other roles of its users permit. */
+static bool lifts_attribution(const struct sr_widening_scope *scope, const char *name,
+                              const char *user_name)
+{
+    const Strongroom__AuthState *users = scope->users;
+    const Strongroom__Role *lost = find_role(scope, name);
+    if (lost == NULL) {
+        return false;
+    }
+    SR_AUTO(attributed_close) struct attributed lifted = attributed_of(scope, lost);
+    /* Each role is examined once, however many users have it. */
+    SR_AUTO_PTR(sr_free) bool *is_examined = sr_calloc(users->n_roles, sizeof(bool));
+    for (size_t i = 0; lifted.ranges.count > 0 && i < users->n_users; i++) {
+        const Strongroom__User *user = users->users[i];
+        bool loses = false;
+        if (user_name == NULL || strcmp(user->name, user_name) == 0) {
+            (void)sr_users_find_name(user->roles, user->n_roles, name, &loses);
+        }
+        for (size_t k = 0; loses && k < user->n_roles; k++) {
+            bool found = false;
+            size_t at = sr_users_find_role(users, user->roles[k], &found);
+            if (!found || users->roles[at] == lost || is_examined[at]) {
+                continue;
+            }
+            is_examined[at] = true;
+            if (exposes(scope, users->roles[at], &lifted)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- Changes ---- */
+
+/* A permission replaces the one for the same range, so it can also narrow that. */
+static bool permission_widens(const struct sr_widening_scope *scope,
+                              const Etcdserverpb__AuthRoleGrantPermissionRequest *request)
+{
+    const Authpb__Permission *wanted = request->perm;
+    const Strongroom__Role *role = find_role(scope, request->name);
+    if (wanted == NULL || role == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        const Authpb__Permission *old = role->permissions[i];
+        if (sr_bytes_equal(sr_bytes_from(old->key), sr_bytes_from(wanted->key)) &&
+            sr_bytes_equal(sr_bytes_from(old->range_end), sr_bytes_from(wanted->range_end)) &&
+            (old->permtype == wanted->permtype ||
+             old->permtype == AUTHPB__PERMISSION__TYPE__READWRITE)) {
+            return false;
+        }
+    }
+    return overlaps(scope->keys, wanted->key, wanted->range_end);
+}
+
+static bool rule_widens(const struct sr_widening_scope *scope,
+                        const Strongroom__V1__RoleChangeRuleRequest *request)
+{
+    const Strongroom__V1__Rule *rule = request->rule;
+    return rule != NULL &&
+           rule->kind == (request->revoke ? RULE(REQUIRE_ATTRIBUTION) : RULE(ERASE)) &&
+           overlaps(scope->keys, rule->key, rule->range_end);
+}
+
+bool sr_access_change_widens(const struct sr_widening_scope *scope,
+                             const Strongroom__AuthChange *change)
+{
+    if (!scope->users->enabled || scope->keys->count == 0) {
+        return false;
+    }
+    const char *user = sr_access_change_user(change);
+    const char *role = sr_access_change_role(change);
+    switch (change->change_case) {
+    case SR_AUTH_CHANGE_KIND(DISABLE):
+        return true;
+    case SR_AUTH_CHANGE_KIND(USER_ADD):
+        return change->user_add->hashedpassword[0] != 0 && is_guarded_user(scope, user);
+    case SR_AUTH_CHANGE_KIND(USER_PASSWORD):
+        return change->user_password->hashedpassword[0] != 0 && is_guarded_user(scope, user);
+    case SR_AUTH_CHANGE_KIND(USER_GRANT):
+        return is_guarded_role(scope, role);
+    case SR_AUTH_CHANGE_KIND(USER_REVOKE):
+    case SR_AUTH_CHANGE_KIND(ROLE_DELETE):
+        return lifts_attribution(scope, role, user);
+    case SR_AUTH_CHANGE_KIND(ROLE_GRANT):
+        return permission_widens(scope, change->role_grant);
+    case SR_AUTH_CHANGE_KIND(ROLE_RULE):
+        return rule_widens(scope, change->role_rule);
+    default:
+        return false;
+    }
+}
