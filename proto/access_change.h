@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Names the built-in roles, and describes a change of users or roles (AuthChange in users.proto)
- * for whoever reviews it. All functions are pure.
+ * for its reviewer. All functions are pure.
  */
 #ifndef SR_PROTO_ACCESS_CHANGE_H
 #define SR_PROTO_ACCESS_CHANGE_H

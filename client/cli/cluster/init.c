@@ -80,7 +80,7 @@ static json_t *report_protections(const struct plan *plan)
          "one administrator can read every record, and give that access to anyone",
          "--subjects or --audit-reads"},
         {!is_protected || plan->policy.user_count > 0, "a first application",
-         "nobody can use the protected keys until both administrators have agreed on a grant",
+         "no user can access the protected keys until both administrators have agreed on a grant",
          "--user"},
     };
     json_t *off = json_array();

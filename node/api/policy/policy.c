@@ -12,6 +12,7 @@
 #include "node/api/policy/describe_access.h"
 #include "node/config/backup.h"
 #include "node/config/config.h"
+#include "proto/access_change.h"
 #include "proto/command.h"
 #include "proto/message.h"
 #include "proto/pending_action.h"

@@ -7,6 +7,7 @@
 #define SR_STORAGE_STATE_AUTH_RECONCILE_H
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "proto/users.pb-c.h"
 #include "storage/policy/policy.h"
 

@@ -27,7 +27,7 @@ static void report_dictionary(struct sr_policy_step *step, const char *operation
 }
 
 /* Whether the policy names the missing dictionary @name for protected keys that the caller may not
- * read. Whoever chooses its content and sees sizes could test those records for a text. */
+ * read. A caller who chooses its content and sees sizes could test those records for a text. */
 static bool supplies_for_protected_keys(const struct sr_policy_step *step, const char *name)
 {
     const struct sr_policy *policy = step->current;

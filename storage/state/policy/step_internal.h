@@ -22,6 +22,7 @@
 #include "storage/policy/diff.h"
 #include "storage/policy/policy.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/auth/users.h"
 #include "storage/state/index/build.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/pending/pending_list.h"
