@@ -22,7 +22,6 @@
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/name_cipher.h"
-#include "storage/state/index/extract.h"
 
 /* ---- IDs ---- */
 
@@ -118,20 +117,6 @@ static int read_public_keys(struct sr_config_source *source, const char *list, s
     return SR_OK;
 }
 
-static int check_indexes(const struct sr_config_source *source, const struct sr_policy *policy,
-                         struct sr_err *err)
-{
-    for (unsigned i = 0; i < policy->indexes_count; i++) {
-        const struct sr_declared_index *index = &policy->indexes[i];
-        if (!sr_index_definition_is_valid(index->name, index->keys, index->field)) {
-            char path[SR_CONFIG_PATH_MAX];
-            (void)snprintf(path, sizeof(path), "indexes[%u]", i);
-            return sr_config_reject(source, err, path, "invalid name, key pattern, or field");
-        }
-    }
-    return SR_OK;
-}
-
 /* Loads config->policy from @path, and derives config->backup. */
 static int load_policy(const char *path, struct sr_config *config, struct sr_err *err)
 {
@@ -141,7 +126,6 @@ static int load_policy(const char *path, struct sr_config *config, struct sr_err
     SR_TRY(read_public_keys(&source, "backup.recovery_keys[", err));
     SR_TRY(read_public_keys(&source, "cluster.takeover_keys[", err));
     SR_TRY(sr_policy_load(&source, &config->policy, err));
-    SR_TRY(check_indexes(&source, &config->policy, err));
     config->backup = sr_config_backup_with_access(config->policy.backup, config->target_access,
                                                   config->target_access_count);
     return sr_config_check_targets(&source, config->backup, err);

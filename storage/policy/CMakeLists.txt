@@ -1,3 +1,3 @@
 strongroom_library(sr_policy
-    SOURCES backup.c declarations.c diff.c fields.c keys.c policy.c schema.c
-    LINK sr_target sr_encryption sr_base sr_proto)
+    SOURCES backup.c declarations.c diff.c fields.c index_definition.c keys.c policy.c schema.c
+    LINK sr_target sr_encryption sr_base sr_proto PkgConfig::jansson)

@@ -10,6 +10,7 @@
 
 #include "proto/access_change.h"
 #include "proto/limits.h"
+#include "storage/policy/index_definition.h"
 
 const struct sr_declared_user *sr_declared_user(const struct sr_declared_access *access,
                                                 const char *name)
@@ -83,8 +84,13 @@ int sr_declarations_validate(const struct sr_config_source *source, const struct
         }
     }
     for (unsigned i = 0; i < policy->indexes_count; i++) {
+        const struct sr_declared_index *index = &policy->indexes[i];
+        if (!sr_index_definition_is_valid(index->name, index->keys, index->field)) {
+            (void)snprintf(path, sizeof(path), "indexes[%u]", i);
+            return sr_config_reject(source, err, path, "invalid name, key pattern, or field");
+        }
         for (unsigned k = 0; k < i; k++) {
-            if (strcmp(policy->indexes[k].name, policy->indexes[i].name) == 0) {
+            if (strcmp(policy->indexes[k].name, index->name) == 0) {
                 (void)snprintf(path, sizeof(path), "indexes[%u].name", i);
                 return sr_config_reject(source, err, path, "another index has this name");
             }

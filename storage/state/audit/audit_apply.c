@@ -232,8 +232,8 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
         error = SR_API_NONE;
     }
-    if (error ==
-        SR_API_ACCESS_PENDING) { /* the entry is that of the request, which has succeeded */
+    /* The entry is that of the request for a pending action, which has succeeded. */
+    if (error == SR_API_ACCESS_PENDING) {
         error = SR_API_NONE;
     }
     if (audit->is_authenticated != sr_users_auth_enabled(store)) {

@@ -10,54 +10,21 @@
 #include "base/json/reader.h"
 #include "base/secret.h"
 #include "proto/subject.h"
+#include "storage/policy/index_definition.h"
 
 #define INTEGER_CHARS 21
 #define DIGITS        "0123456789"
-#define NAME_CHARS    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_." DIGITS
 
 _Static_assert(SR_INDEX_ORDERED_BYTES + 3 * SR_ENTRY_HASH_BYTES + 4 < UINT8_MAX, "a name's size");
 
 /* ---- Definitions ---- */
 
-static bool is_field(const char *path)
-{
-    do {
-        size_t size = strcspn(path, ".[]*");
-        if (size == 0) {
-            return false;
-        }
-        for (path += size; *path == '['; path += size + 2) {
-            size = path[1] == '*' ? 1 : strspn(path + 1, DIGITS);
-            if (size == 0 || size > 6 || path[size + 1] != ']') {
-                return false;
-            }
-        }
-    } while (*path++ == '.');
-    return path[-1] == 0;
-}
-
 bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index)
 {
-    char pattern[SR_SUBJECT_PATTERN_BYTES_MAX + 2]; /* the slash lets it end with a star */
-    (void)snprintf(pattern, sizeof(pattern), "%s/", index->keys);
-    size_t name_size = strlen(index->name);
-    json_auto_t *utf8 = json_string(index->field);
-    return index->id >= 1 && index->id <= SR_INDEXES_MAX && name_size > 0 &&
-           name_size <= SR_INDEX_NAME_BYTES_MAX && strspn(index->name, NAME_CHARS) == name_size &&
-           index->keys[0] != 0 && sr_key_pattern_is_valid(pattern) && utf8 != NULL &&
-           strlen(index->field) <= SR_INDEX_FIELD_BYTES_MAX && is_field(index->field) &&
+    return index->id >= 1 && index->id <= SR_INDEXES_MAX &&
+           sr_index_definition_is_valid(index->name, index->keys, index->field) &&
            (unsigned)index->state <= STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING &&
            index->position.len <= SR_KEY_BYTES_MAX;
-}
-
-bool sr_index_definition_is_valid(const char *name, const char *keys, const char *field)
-{
-    Strongroom__V1__IndexStatus index = STRONGROOM__V1__INDEX_STATUS__INIT;
-    index.id = 1;
-    index.name = sr_unconst(name);
-    index.keys = sr_unconst(keys);
-    index.field = sr_unconst(field);
-    return sr_index_is_valid(&index);
 }
 
 bool sr_index_matches(const Strongroom__V1__IndexStatus *index, struct sr_bytes key)

@@ -14,8 +14,6 @@ enum sr_index_type { SR_INDEX_NUMBER = 1, SR_INDEX_STRING };
 
 /* Whether @index has a valid ID, name, pattern, field, and state. The other functions need that. */
 bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index);
-/* Whether an index could have this definition. */
-bool sr_index_definition_is_valid(const char *name, const char *keys, const char *field);
 bool sr_index_matches(const Strongroom__V1__IndexStatus *index, struct sr_bytes key);
 /* Returns an interval with all keys that match @index and begin with @prefix. It points into
  * @bounds, an empty buffer. */

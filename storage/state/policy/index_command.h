@@ -20,7 +20,7 @@ int sr_index_request_drop(struct sr_policy_step *step,
 /* Continues a build or a drop by @cost units, at most SR_INDEX_STEP_COST. */
 int sr_index_continue(struct sr_policy_step *step, size_t cost);
 
-/* For the pending @action that drops an index. */
+/* For the pending @action that creates or drops an index. */
 void sr_index_describe_create(const struct sr_policy_step *step,
                               const Strongroom__V1__PendingAction *action);
 int sr_index_carry_out_create(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);

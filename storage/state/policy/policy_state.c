@@ -13,6 +13,7 @@
 #include "proto/pending_action.h"
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/auth/users_state.h"
 #include "storage/state/control/stamp.h"
