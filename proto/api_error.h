@@ -159,6 +159,12 @@ enum sr_grpc_code {
     X(ACCESS_PENDING, FAILED_PRECONDITION,                                                         \
       "strongroom: this change widens access, so it waits for a second administrator or for the "  \
       "grace period")                                                                              \
+    X(TOO_FEW_REPLICAS, FAILED_PRECONDITION,                                                       \
+      "strongroom: protected keys would have too few replicas: add a member first, or lower "      \
+      "cluster.zone_failure_tolerance in the policy")                                              \
+    X(HISTORY_PROTECTED, PERMISSION_DENIED,                                                        \
+      "strongroom: compacting the history of protected keys needs the role compact, or a shorter " \
+      "storage.history_retention in the policy")                                                   \
     X(EMERGENCY_DISABLED, FAILED_PRECONDITION,                                                     \
       "strongroom: emergency access needs authentication, the audit log, and an "                  \
       "auth.emergency_access.max_duration above 0")                                                \

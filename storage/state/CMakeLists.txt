@@ -17,6 +17,6 @@ strongroom_library(sr_state
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c
         policy/dictionaries.c policy/discard.c policy/merge_action.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
         policy/purge.c policy/admission.c policy/dictionary_command.c policy/index_command.c policy/pending_command.c
-        policy/purge_command.c policy/settings_command.c policy/step.c
+        policy/purge_command.c policy/safeguards.c policy/settings_command.c policy/step.c
         auth/protected_keys.c auth/reconcile.c auth/widening.c policy/access_command.c policy/declared.c policy/emergency.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

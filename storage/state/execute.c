@@ -30,6 +30,7 @@
 #include "storage/state/lease/renewal.h"
 #include "storage/state/policy/admission.h"
 #include "storage/state/policy/policy_command.h"
+#include "storage/state/policy/safeguards.h"
 
 static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
                      struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
@@ -248,6 +249,9 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
         return SR_OK;
     }
     *ret_error = sr_access_authorize(access, command);
+    if (*ret_error == SR_API_NONE) {
+        *ret_error = sr_safeguards_check(store, command);
+    }
     if (*ret_error == SR_API_NONE) {
         SR_TRY(sr_lease_access(&store->apply_context->cost, access, command, ret_error, err));
     }

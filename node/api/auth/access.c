@@ -285,9 +285,12 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
     if (!sr_access_has_role(api_access(api), caller.user, SR_ROLE_EXPORT)) {
         return SR_API_EXPORT_DENIED;
     }
-    return sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)
-               ? SR_API_ATTRIBUTION_REQUIRED
-               : permit_if_current(api);
+    if (sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)) {
+        return SR_API_ATTRIBUTION_REQUIRED;
+    }
+    /* The role permits the format. Only a grant permits the protected keys in it. */
+    return sr_access_withholds(api_access(api), &caller, "") ? SR_API_PERMISSION_DENIED
+                                                             : permit_if_current(api);
 }
 
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)

@@ -285,11 +285,24 @@ static enum sr_api_error check_promotion(const struct sr_api *api,
     return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
 }
 
+/* Apply must be deterministic, so it cannot ask the leader, and the command carries this. */
+static bool is_reported_down(const struct sr_api *api, uint64_t id)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    if (api->env->progress == NULL || !api_progress(api, progress, &count)) {
+        return false;
+    }
+    const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
+    return one != NULL && !one->up;
+}
+
 void api_remove_member(struct sr_api *api, struct sr_call *call,
                        const Strongroom__Membership *membership, uint64_t id, bool forced,
                        api_change_finish *finish)
 {
     Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(REMOVE, remove, id);
+    change.is_member_down = is_reported_down(api, id);
     change.forced = forced;
     if (sr_cluster_member(membership, id) == NULL) {
         api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
