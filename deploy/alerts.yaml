@@ -108,6 +108,27 @@ groups:
           summary: A takeover cannot be verified.
           description: "{{ $labels.member }} of {{ $labels.cluster }} ignores a successor that it cannot verify. Either that is forged, or two clusters are serving."
           runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
+      - alert: StrongroomAttackSuspected
+        expr: time() - max by (cluster, cluster_id) ((strongroom_access_widened_timestamp_seconds > 0) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) < 3600
+        labels: {severity: warning, condition: widened}
+        annotations:
+          summary: Access to protected keys was widened.
+          description: "A grant or a password for protected keys has taken effect in {{ $labels.cluster }} within the last hour."
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
+      - alert: StrongroomAttackSuspected
+        expr: max by (cluster, cluster_id) (strongroom_emergency_accesses * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
+        labels: {severity: critical, condition: emergency}
+        annotations:
+          summary: An administrator has opened a subject without a grant.
+          description: "{{ $labels.cluster }} has had {{ $value }} emergency accesses within the last 24 hours."
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
+      - alert: StrongroomAttackSuspected
+        expr: max by (cluster, cluster_id, identity) (strongroom_subjects_read_ratio * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 1
+        labels: {severity: warning, condition: mass_read}
+        annotations:
+          summary: One identity has read unusually many subjects.
+          description: "{{ $labels.identity }} has read {{ $value | humanize }} times audit.max_subjects_per_hour in {{ $labels.cluster }}."
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
   - name: strongroom-backups
     rules:
       - record: strongroom:node_with_leader
@@ -294,20 +315,6 @@ groups:
           summary: Many erasures were requested.
           description: "{{ $labels.cluster }} received more than 10 erasure requests within an hour."
           runbook_url: "docs/operations/alerts.md#strongroomactionpending"
-      - alert: StrongroomAccessWidened
-        expr: time() - max by (cluster, cluster_id) ((strongroom_access_widened_timestamp_seconds > 0) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) < 3600
-        labels: {severity: warning}
-        annotations:
-          summary: Access to protected keys was widened.
-          description: "A grant or a password for protected keys has taken effect in {{ $labels.cluster }} within the last hour."
-          runbook_url: "docs/operations/alerts.md#strongroomaccesswidened"
-      - alert: StrongroomEmergencyAccess
-        expr: max by (cluster, cluster_id) (strongroom_emergency_accesses * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: An administrator has opened a subject without a grant.
-          description: "{{ $labels.cluster }} has had {{ $value }} emergency accesses within the last 24 hours."
-          runbook_url: "docs/operations/alerts.md#strongroomemergencyaccess"
       - alert: StrongroomErasureIncomplete
         expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1d

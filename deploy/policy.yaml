@@ -18,8 +18,9 @@ cluster:
   # A restore or a recovery that one of them has signed stops this cluster for good. Default: the recovery
   # keys. Set this to leave out a recovery key that a test machine has, or if the cluster makes no backups.
   # takeover_keys: [/etc/strongroom/recovery.pub]
-  # How many zones the cluster must be able to lose, 1 to 4. Membership changes and drains that would
-  # reduce the tolerance below this are rejected unless they are forced.
+  # How many zones the cluster must be able to lose, 0 to 4. Membership changes and drains that would
+  # reduce the tolerance below this, or below 1, are rejected unless they are forced. With protected keys, not even
+  # a forced removal of a running member may leave fewer than twice this many replicas plus one.
   zone_failure_tolerance: 1
   # How often the leader makes all members compare their state, 1s to 1d.
   consistency_check_interval: 1m
@@ -90,6 +91,9 @@ audit:
   # Also record reads of keys with these prefixes, at most 64; "" matches all. Each such read costs a commit.
   # These keys are protected: even the role root needs a grant for them (docs/operations/users.md).
   read_prefixes: []
+  # An alert fires if one identity reads more different subjects than this from one node in an hour, up to 300000.
+  # No read is rejected. 0 disables the alert.
+  max_subjects_per_hour: 1000
   # How long entries are kept. The default is six years.
   retention: 2192d
   # Above three quarters of this size, the oldest entries are moved to the backup targets. The full

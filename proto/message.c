@@ -27,8 +27,9 @@ struct level {
 
 struct walk {
     const uint8_t *at;
-    size_t depth; /* levels in use */
-    bool unknown; /* a field was seen that the descriptor does not have */
+    size_t depth;                           /* levels in use */
+    bool unknown;                           /* a field was seen that the descriptor does not have */
+    const struct sr_field_visitor *visitor; /* may be NULL */
     struct level levels[SR_MESSAGE_DEPTH_MAX];
 };
 
@@ -100,6 +101,9 @@ static int walk_bytes(struct walk *walk, const ProtobufCFieldDescriptor *field, 
         memchr(start, 0, (size_t)size) != NULL) { /* a C string would be silently truncated */
         return sr_err_set(err, SR_INVALID, "message: %s contains a NUL byte", field->name);
     }
+    if (walk->visitor != NULL && field == walk->visitor->field) {
+        walk->visitor->visit(walk->visitor->arg, (struct sr_bytes){start, (size_t)size});
+    }
     if (field == NULL || field->type != PROTOBUF_C_TYPE_MESSAGE) {
         return SR_OK;
     }
@@ -145,7 +149,8 @@ static int walk_field(struct walk *walk, struct sr_err *err)
 }
 
 static int walk_message(const ProtobufCMessageDescriptor *descriptor, const uint8_t *data,
-                        size_t size, bool *ret_unknown, struct sr_err *err)
+                        size_t size, const struct sr_field_visitor *visitor, bool *ret_unknown,
+                        struct sr_err *err)
 {
     if (size > MESSAGE_BYTES_MAX) {
         return sr_err_set(err, SR_INVALID, "message: too large");
@@ -153,6 +158,7 @@ static int walk_message(const ProtobufCMessageDescriptor *descriptor, const uint
     struct walk walk; /* its levels are set when they are entered */
     walk.at = data;
     walk.unknown = false;
+    walk.visitor = visitor;
     walk.depth = 0;
     if (size > 0) {
         walk.levels[walk.depth++] = (struct level){.descriptor = descriptor, .end = data + size};
@@ -172,7 +178,14 @@ int sr_message_check(const ProtobufCMessageDescriptor *descriptor, const uint8_t
                      struct sr_err *err)
 {
     bool unknown = false;
-    return walk_message(descriptor, data, size, &unknown, err);
+    return walk_message(descriptor, data, size, NULL, &unknown, err);
+}
+
+void sr_message_visit(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes packed,
+                      const struct sr_field_visitor *visitor)
+{
+    bool unknown = false;
+    (void)walk_message(descriptor, packed.data, packed.size, visitor, &unknown, NULL);
 }
 
 struct arena_source {
@@ -254,7 +267,7 @@ ProtobufCMessage *sr_message_unpack(const ProtobufCMessageDescriptor *descriptor
                                     struct sr_err *err)
 {
     bool unknown = false;
-    if (walk_message(descriptor, data, size, &unknown, err) != SR_OK) {
+    if (walk_message(descriptor, data, size, NULL, &unknown, err) != SR_OK) {
         return NULL;
     }
     ProtobufCMessage *message = unpack_checked(descriptor, arena, data, size, err);
@@ -269,7 +282,7 @@ ProtobufCMessage *sr_message_unpack_known(const ProtobufCMessageDescriptor *desc
                                           struct sr_err *err)
 {
     bool unknown = false;
-    if (walk_message(descriptor, data, size, &unknown, err) != SR_OK) {
+    if (walk_message(descriptor, data, size, NULL, &unknown, err) != SR_OK) {
         return NULL;
     }
     if (unknown) {

@@ -56,6 +56,16 @@ static inline void sr_message_free_auto(const void *variable)
 int sr_message_check(const ProtobufCMessageDescriptor *descriptor, const uint8_t *data, size_t size,
                      struct sr_err *err);
 
+struct sr_field_visitor {
+    const ProtobufCFieldDescriptor *field;           /* of type bytes or string */
+    void (*visit)(void *arg, struct sr_bytes value); /* @value points into the packed message */
+    void *arg;
+};
+/* Calls @visitor for each value of its field in @packed, at any depth, without unpacking. Stops
+ * where sr_message_check would fail. Any thread. */
+void sr_message_visit(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes packed,
+                      const struct sr_field_visitor *visitor);
+
 /* Check, then unpack into @arena: the message and all that it points to live until the arena is
  * reset, and nothing is freed one by one. Unknown fields are ignored. NULL with @err set:
  * SR_INVALID for a malformed message, SR_LIMIT when the arena's limit is reached. */

@@ -3,9 +3,11 @@
  * Exports the shares of identities. There can be thousands, so only those that are near a limit or
  * have reached one get a series.
  */
+#include "base/clock.h"
 #include "node/admin/exposition.h"
 #include "node/admin/metrics_page.h"
 #include "storage/mvcc/shares/shares.h"
+#include "storage/state/policy/policy_state.h"
 
 #define RATIO_MIN 0.1
 
@@ -55,10 +57,33 @@ static void put_capacities(struct sr_store *store, struct sr_buf *page)
     }
 }
 
+static void put_subjects_read(struct sr_store *store, struct sr_buf *page)
+{
+    const struct sr_shares *shares = sr_store_shares(store);
+    SR_AUTO(sr_policy_cache_close) struct sr_policy_cache cache = {0};
+    sr_policy_cache_refresh(&cache, store);
+    uint64_t limit = cache.policy.audit.max_subjects_per_hour;
+    sr_exposition_header(page, "subjects_read_ratio",
+                         "The subjects that an identity has read in an hour, divided by "
+                         "audit.max_subjects_per_hour, if at least 0.1.",
+                         SR_FAMILY_GAUGE);
+    for (size_t i = 0; limit > 0 && i < shares->count; i++) {
+        struct sr_share *share = shares->list[i];
+        double ratio = (double)sr_read_volume_estimate(&share->subjects_read, sr_clock_boot_ms()) /
+                       (double)limit;
+        if (ratio >= RATIO_MIN) {
+            SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
+            sr_labels_add(&labels, "identity", share->name);
+            sr_exposition_real(page, "subjects_read_ratio", (const char *)labels.data, ratio);
+        }
+    }
+}
+
 void sr_share_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 {
     const struct sr_shares *shares = sr_store_shares(node->store);
     put_capacities(node->store, page);
+    put_subjects_read(node->store, page);
     sr_exposition_header(page, "share_used_ratio",
                          "How much of its share of a resource an identity uses, if at least 0.1.",
                          SR_FAMILY_GAUGE);

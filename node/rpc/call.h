@@ -90,6 +90,8 @@ struct sr_call {
                     const char *text);
     void *on_fail_arg;
     bool is_recorded;
+    /* Set by the service, or NULL. Called before each attempt to send a response message. */
+    void (*on_response)(const struct sr_call *call, struct sr_bytes message);
 
     /* Set by the service for shares (node/api/core/shares.h). */
     struct api_identity *identity;
@@ -103,6 +105,9 @@ struct sr_call {
 /* Responds with OK and a single message. Copies or takes over @message, leaving it empty. */
 static inline void sr_call_reply(struct sr_call *call, struct sr_buf *message)
 {
+    if (call->on_response != NULL) {
+        call->on_response(call, sr_buf_bytes(message));
+    }
     call->operations->reply(call, message);
 }
 
@@ -136,6 +141,9 @@ static inline void sr_call_fail_api(struct sr_call *call, enum sr_api_error erro
  * exhausted; retry in on_wake (rpc.h) or a little later. */
 static inline bool sr_call_send(struct sr_call *call, struct sr_buf *message)
 {
+    if (call->on_response != NULL) {
+        call->on_response(call, sr_buf_bytes(message));
+    }
     return call->operations->send(call, message);
 }
 

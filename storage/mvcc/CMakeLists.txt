@@ -11,5 +11,5 @@ strongroom_library(sr_mvcc
         dedup/request_clock.c dedup/request_ids.c dedup/request_record.c dedup/request_ring.c scan.c
         scrub.c erasure/hidden.c lmdb/encrypted_value.c space.c state_hash.c store.c
         erasure/subject_file.c erasure/subject_value.c timeline.c view.c writer.c compression.c gaps.c
-        shares/share_limits.c shares/share_store.c shares/shares.c
-    LINK sr_audit sr_erasure PkgConfig::lmdb PkgConfig::libzstd)
+        shares/read_volume.c shares/share_limits.c shares/share_store.c shares/shares.c
+    LINK sr_audit sr_erasure PkgConfig::lmdb PkgConfig::libzstd m)

@@ -155,7 +155,7 @@ static const struct sr_config_key policy_keys[] = {
     LIST("cluster.sealers", cluster.sealers, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
     LIST("cluster.takeover_keys", cluster.takeover_keys, OF(recovery_key), 1, SR_RECOVERY_KEYS_MAX),
     LIST("cluster.preferred_zones", cluster.preferred_zones, OF(sr_schema_check_name), 1, SR_MEMBERS_MAX, NEUTRAL),
-    NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 1, 4, 1, LOWER),
+    NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 0, 4, 1, LOWER),
     DURATION("cluster.consistency_check_interval", cluster.consistency_check_interval_ms, SECOND, DAY, MINUTE),
 
     DURATION("encryption.master_key.max_age", encryption.master_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
@@ -179,6 +179,7 @@ static const struct sr_config_key policy_keys[] = {
     LIST("audit.read_prefixes", audit.read_prefixes, OF_TEXT(0, SR_AUDIT_PREFIX_BYTES_MAX, NULL), 0, SR_AUDIT_READS_MAX, LOWER),
     DURATION("audit.retention", audit.retention_ms, SECOND, 36525 * DAY, 2192 * DAY, LOWER),
     NUMBER("audit.budget_bytes", audit.budget_bytes, 0, 64 * TIB, 0, LOWER, ZERO_UNLIMITED),
+    NUMBER("audit.max_subjects_per_hour", audit.max_subjects_per_hour, 0, 300000, 1000, HIGHER, ZERO_UNLIMITED),
 
     BOOLEAN("auth.required", auth.required, LOWER),
     CHOICE("auth.client_certificates", auth.client_certificate_optional, requirements, HIGHER),

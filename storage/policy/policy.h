@@ -123,7 +123,8 @@ struct sr_policy {
         char **read_prefixes;
         unsigned read_prefixes_count;
         uint64_t retention_ms;
-        uint64_t budget_bytes; /* 0, the default: half of the database's size limit */
+        uint64_t budget_bytes;          /* 0, the default: half of the database's size limit */
+        uint64_t max_subjects_per_hour; /* that one identity reads without an alert; 0: any */
     } audit;
     struct {
         char **subjects; /* patterns (proto/subject.h) */

@@ -7,6 +7,7 @@
 
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/subject_reads.h"
 #include "node/config/config.h"
 #include "proto/blob.pb-c.h"
 #include "proto/command.h"
@@ -227,6 +228,7 @@ static void handle_read(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     if (pending == NULL) {
         return;
     }
+    api_count_subject_of(call, sr_bytes_from(request->key)); /* the response has no key */
     *read_of(pending) = (struct blob_read){0};
     if (request->serializable || call->is_recorded) {
         api_schedule_read(api, pending);

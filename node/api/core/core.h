@@ -74,6 +74,8 @@ struct api_method {
     unsigned (*flags_for)(unsigned flags, const ProtobufCMessage *message);
     /* Optional. By default, "/strongroom.v1.Backup/Create" is audited as "backup.create". */
     const char *audit_name;
+    /* The type of its responses, if they can have records. Their subjects count as read. */
+    const ProtobufCMessageDescriptor *records_in;
 };
 
 /* All callbacks are optional. Each event loop has its own state for each service. */

@@ -8,6 +8,7 @@
 
 #include "node/api/core/internal.h"
 #include "node/api/core/shares.h"
+#include "node/api/core/subject_reads.h"
 #include "proto/message.h"
 
 const struct api_method *api_method_of(const struct sr_api *api, const char *path)
@@ -89,6 +90,7 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
     api->tries = tries;
     call->on_fail = hooks->rejected;
     call->on_fail_arg = api;
+    call->on_response = method->records_in != NULL ? api_count_subjects_in : NULL;
     /* Authentication comes first, so that an unauthenticated client neither reaches the parser nor
      * learns the node's state. */
     if (!hooks->authenticate(api, call, method->flags) || !api_pace(api, call, method->flags)) {

@@ -179,7 +179,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.History/RevisionAt", &strongroom__v1__revision_at_request__descriptor,
      handle_revision_at, .flags = 0},
     {"/strongroom.v1.History/List", &strongroom__v1__history_request__descriptor, handle_list,
-     .flags = 0},
+     .flags = 0, .records_in = &strongroom__v1__history_response__descriptor},
     {0},
 };
 

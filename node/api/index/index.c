@@ -255,7 +255,7 @@ static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Index/Find", &strongroom__v1__find_request__descriptor, handle_find,
-     .flags = 0},
+     .flags = 0, .records_in = &strongroom__v1__find_response__descriptor},
     {"/strongroom.v1.Index/Create", &strongroom__v1__index_create_request__descriptor,
      handle_create, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Index/Drop", &strongroom__v1__index_drop_request__descriptor, handle_drop,

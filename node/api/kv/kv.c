@@ -288,15 +288,18 @@ static void close_kv(void *state)
 
 static const struct api_method methods[] = {
     {"/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor, handle_range, .flags = 0,
-     .flags_for = range_flags},
-    {"/etcdserverpb.KV/Put", &etcdserverpb__put_request__descriptor, handle_put, .flags = 0},
-    {"/etcdserverpb.KV/Txn", &etcdserverpb__txn_request__descriptor, handle_txn, .flags = 0},
+     .flags_for = range_flags, .records_in = &etcdserverpb__range_response__descriptor},
+    {"/etcdserverpb.KV/Put", &etcdserverpb__put_request__descriptor, handle_put, .flags = 0,
+     .records_in = &etcdserverpb__put_response__descriptor},
+    {"/etcdserverpb.KV/Txn", &etcdserverpb__txn_request__descriptor, handle_txn, .flags = 0,
+     .records_in = &etcdserverpb__txn_response__descriptor},
     {"/etcdserverpb.KV/DeleteRange", &etcdserverpb__delete_range_request__descriptor,
-     handle_delete_range, .flags = 0},
+     handle_delete_range, .flags = 0,
+     .records_in = &etcdserverpb__delete_range_response__descriptor},
     {"/etcdserverpb.KV/Compact", &etcdserverpb__compaction_request__descriptor, handle_compact,
      .flags = ADMIN_ONLY | COMPACTS, .audit_name = "compaction"},
     {"/etcdserverpb.KV/RangeStream", &etcdserverpb__range_request__descriptor, api_range_stream,
-     .flags = 0},
+     .flags = 0, .records_in = &etcdserverpb__range_stream_response__descriptor},
     {0},
 };
 

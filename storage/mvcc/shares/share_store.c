@@ -7,6 +7,10 @@
  */
 #include <string.h>
 
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "base/siphash.h"
 #include "proto/budgets.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/lease/leases.h"
@@ -135,4 +139,18 @@ int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
         }
     }
     return SR_OK;
+}
+
+void sr_share_count_subject(const struct sr_store *store, struct sr_share *share,
+                            struct sr_bytes subject, uint64_t max_per_hour)
+{
+    /* The hash is keyed, so that a reader cannot choose subjects that count as one. */
+    uint64_t count = sr_read_volume_add(&share->subjects_read, sr_siphash(store->hash_key, subject),
+                                        sr_clock_boot_ms());
+    unsigned suppressed = 0;
+    if (count > max_per_hour && sr_log_rate_allows(&share->mass_read_reports, &suppressed)) {
+        sr_log(SR_LOG_WARN, "audit", "identity exceeds audit.max_subjects_per_hour",
+               "identity=\"%s\" subjects=%" PRIu64 " suppressed=%u", share->name, count,
+               suppressed);
+    }
 }

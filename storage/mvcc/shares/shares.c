@@ -48,6 +48,7 @@ static struct sr_share *new_share(struct sr_shares *shares, const char *name)
     memcpy(share->name, name, size);
     share->shares = shares;
     sr_list_init(&share->turns);
+    sr_read_volume_init(&share->subjects_read);
     for (size_t i = 0; i < SR_RESOURCES; i++) {
         share->quotas[i].limit = INT64_MAX;
     }
@@ -89,6 +90,7 @@ void sr_shares_free(struct sr_shares *shares)
         return;
     }
     for (size_t i = 0; i < shares->count; i++) {
+        sr_read_volume_close(&shares->list[i]->subjects_read);
         sr_free(shares->list[i]);
     }
     pthread_mutex_destroy(&shares->mutex);

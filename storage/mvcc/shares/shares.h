@@ -12,11 +12,13 @@
 
 #include <pthread.h>
 
+#include "base/buf.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/quota.h"
 #include "proto/limits.h"
+#include "storage/mvcc/shares/read_volume.h"
 
 struct sr_store;
 
@@ -76,6 +78,8 @@ struct sr_share {
     _Atomic int64_t delayed_bytes;
     atomic_uint turn_count;
     struct sr_list turns; /* client loops, oldest first; guarded by the mutex of the table */
+    struct sr_read_volume subjects_read; /* is reported, and never limited */
+    struct sr_log_rate mass_read_reports;
     char name[];
 };
 
@@ -138,6 +142,9 @@ void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t
 /* ---- share_store.c ---- */
 
 struct sr_shares *sr_store_shares(const struct sr_store *store);
+/* Counts that @share has read @subject, and logs a warning beyond @max_per_hour subjects. */
+void sr_share_count_subject(const struct sr_store *store, struct sr_share *share,
+                            struct sr_bytes subject, uint64_t max_per_hour);
 /* Measures the resources of @store, including what is not flushed yet. */
 struct sr_space sr_store_space(struct sr_store *store);
 /* Whether the rest of the database is kept for records. Large uploads and index builds stop then,
