@@ -10,8 +10,9 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "client/cli/auth/auth.h"
-#include "proto/shared.h"
+#include "proto/message.h"
 #include "storage/policy/declarations.h"
 #include "storage/state/auth/protected_keys.h"
 #include "storage/state/auth/reconcile.h"
@@ -177,7 +178,14 @@ static void print_indexes(const Strongroom__V1__PolicyState *state, const struct
 static void print_users(const Strongroom__AuthState *current, struct sr_widening_scope scope,
                         const struct sr_policy *policy, json_t *changes)
 {
-    SR_SHARED Strongroom__AuthState *users = sr_shared_copy(&current->base);
+    /* The changes replace parts of the copy, so it must be freed as a whole, with an arena. */
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    sr_message_append(&packed, &current->base);
+    Strongroom__AuthState *users =
+        (void *)sr_message_unpack(current->base.descriptor, &arena, packed.data, packed.size, NULL);
+    sr_check(users != NULL); /* apply unpacks the same users within this limit */
     SR_AUTO(sr_access_changes_close) struct sr_access_changes declared;
     sr_access_changes_open(&declared, users, policy->access);
     SR_AUTO_PTR(sr_free) bool *widens = sr_calloc(declared.count + 1, sizeof(bool));
@@ -185,7 +193,7 @@ static void print_users(const Strongroom__AuthState *current, struct sr_widening
     for (size_t i = 0; i < declared.count; i++) {
         bool is_changed = false;
         widens[i] = sr_access_change_widens(&scope, &declared.list[i]);
-        (void)sr_users_execute(&declared.arena, users, NULL, &declared.list[i], &is_changed);
+        (void)sr_users_execute(&arena, users, NULL, &declared.list[i], &is_changed);
     }
     for (size_t i = 0; i < declared.count; i++) {
         print_change(users, &declared.list[i], widens[i], changes);

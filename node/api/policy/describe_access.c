@@ -23,9 +23,12 @@
 #define SNAPSHOT_METHOD  "/etcdserverpb.Maintenance/Snapshot"
 #define FAILOVER_SERVICE "/strongroom.v1.Failover/"
 
-void api_redact_hash(char **hash)
+void api_redact_hash(char *hash)
 {
-    *hash = sr_unconst((*hash)[0] != 0 ? "*" : "");
+    if (hash[0] != 0) {
+        hash[0] = '*';
+        hash[1] = 0;
+    }
 }
 
 void api_redact_index(struct sr_api *api, const struct sr_call *call,
@@ -36,7 +39,8 @@ void api_redact_index(struct sr_api *api, const struct sr_call *call,
     index->is_redacted = sr_access_withholds(api_access(api), &caller, index->keys);
     if (index->is_redacted) {
         index->records = index->skipped = 0;
-        index->failed_key = index->duplicate_key = index->position = (ProtobufCBinaryData){0};
+        /* The pointers stay, because the message may own their memory. */
+        index->failed_key.len = index->duplicate_key.len = index->position.len = 0;
     }
 }
 
@@ -180,7 +184,7 @@ void api_describe_access(struct sr_api *api, struct sr_call *call, ProtobufCMess
     SR_SHARED Strongroom__AuthState *users =
         sr_shared_copy(&sr_access_auth_state(api_access(api))->base);
     for (size_t i = 0; i < users->n_users; i++) {
-        api_redact_hash(&users->users[i]->hash);
+        api_redact_hash(users->users[i]->hash);
     }
     response.state = users;
 

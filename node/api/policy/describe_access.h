@@ -11,8 +11,8 @@
 
 api_handler api_describe_access;
 
-/* Replaces the password hash at @hash by a static text that shows only whether there is one. */
-void api_redact_hash(char **hash);
+/* Overwrites the password hash @hash with a text that shows only whether there is one. */
+void api_redact_hash(char *hash);
 /* Clears the counts and the keys in @index, which the caller owns, if they are derived from
  * protected records that the client of @call may not read. */
 void api_redact_index(struct sr_api *api, const struct sr_call *call,

@@ -40,9 +40,9 @@ static void redact(struct sr_api *api, const struct sr_call *call,
             continue;
         }
         if (action->access->change_case == SR_AUTH_CHANGE_KIND(USER_ADD)) {
-            api_redact_hash(&action->access->user_add->hashedpassword);
+            api_redact_hash(action->access->user_add->hashedpassword);
         } else if (action->access->change_case == SR_AUTH_CHANGE_KIND(USER_PASSWORD)) {
-            api_redact_hash(&action->access->user_password->hashedpassword);
+            api_redact_hash(action->access->user_password->hashedpassword);
         }
     }
     for (size_t i = 0; i < state->n_indexes; i++) {

@@ -47,7 +47,8 @@ uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *ca
     uint8_t digest[SR_SHA256_BYTES];
     Strongroom__Caller attributed = *caller;
     attributed.is_attributed = true;
-    if (may_write_all(access, &attributed)) {
+    /* A lease without keys has nothing protected, so the role root can still revoke it. */
+    if (may_write_all(access, &attributed) || sr_access_is_root(access, caller->user)) {
         return 0;
     }
     sr_check(sr_sha256(sr_bytes_of(caller->user), digest, NULL) == SR_OK);
