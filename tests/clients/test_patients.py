@@ -21,7 +21,10 @@ from harness.faults.near_limits import LIMITS
 from harness.initialized import Initialized, run
 
 CA, APP = "r/operator/ca.crt", "r/operator/app"
-SETUP = """index create nhs --keys person/*/Patient --field identifier[*].value --unique
+SETUP = """role add compact
+role grant-permission compact read person/ --prefix
+user grant-role root compact
+index create nhs --keys person/*/Patient --field identifier[*].value --unique
 index create observed --keys person/*/Observation/* --field effectiveDateTime
 index create code --keys person/*/ --field code.coding[*].code
 user add app --no-password
@@ -48,9 +51,10 @@ def cluster(tmp_path_factory):
         made = Initialized(stack, "--subjects=person/*/", "--audit-reads=person/", f"--backup=file://{directory}/backups")
         output(run("cert", "create-client", "app", "--dir=r/operator"))
         made.start_all()
-        wait_for(lambda: made.root("list").returncode == 0, "the cluster")
+        wait_for(lambda: made.root("user", "list").returncode == 0, "the cluster")
         for line in SETUP.splitlines():
-            output(made.root(*line.split()))
+            if action := lines(made.root(*line.split(), "--json"))[0].get("pending"):
+                output(made.call("r/operator/officer", "pending", "confirm", str(action)))
         yield made
 
 

@@ -8,7 +8,8 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure", "promotion", "backup_service",
-         "strongroom", "audit", "history", "index", "blob", "policy"]
+         "strongroom", "audit", "history", "index", "blob", "policy", "encryption", "health"]
+BY_C_NAME = {}  # by the names that protobuf-c gives them, without underscores; two packages can use one short name
 
 
 def _load():
@@ -22,6 +23,7 @@ def _load():
         for message in file.message_type:
             name = f"{file.package}.{message.name}"
             globals()[message.name] = factory.GetPrototype(pool.FindMessageTypeByName(name))
+            BY_C_NAME[name.replace(".", "").lower()] = globals()[message.name]
 
 
 _load()

@@ -11,6 +11,7 @@ import pytest
 from harness import messages
 from harness.audit import cluster as audited
 from harness.auth.methods import field
+from harness.auth.users import run_confirmed
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.erasure.cluster import rejection, send, start_with_subjects
 
@@ -31,7 +32,7 @@ def run_cluster(tmp_path_factory):
         for line in ("role add root", "role add care", "role add audit", "user add root --no-password",
                      "user add app --no-password", "user add siem --no-password", "user grant-role root root",
                      "user grant-role app care", "user grant-role siem audit",
-                     "role grant-permission care readwrite p --prefix", "auth enable"):
+                     "role grant-permission care readwrite p --prefix", "role grant-permission root readwrite p --prefix", "auth enable"):
             admin(made, line)
         yield made
     finally:
@@ -119,7 +120,7 @@ def test_a_role_can_require_the_end_user(cluster, tmp_path):
     assert "denied" in failure(cluster, "lease", "revoke", lease)
     cluster.strongroom("put", "person/20", "outside of the range")
     cluster.strongroom("lock", "person/2/lock", *STATED, "--", "true")
-    admin(cluster, "role require-attribution care person/2/ --prefix --remove")
+    run_confirmed(cluster, *"role require-attribution care person/2/ --prefix --remove".split())
     cluster.strongroom("lease", "revoke", lease)
 
 
@@ -139,7 +140,7 @@ def test_administrators_need_the_end_user_too(own_cluster):
         return ""
 
     for line in ("role add export", "user grant-role root export", "role require-attribution export person/5/a"):
-        admin(cluster, line)
+        run_confirmed(cluster, *line.split())
     for administrators in (["root", "officer"], None):
         cluster.apply_policy({"cluster.administrators": administrators})
         assert [path for path, request in calls if "requires the metadata" not in call(path, request)] == []
@@ -149,7 +150,6 @@ def test_administrators_need_the_end_user_too(own_cluster):
     for words in (("erase", "person/5/", "--reason", "article 17", "--yes"),
                   ("pending", "cancel", "person/5/", "--reason", "wrong person")):
         cluster.strongroom(*words, *STATED, client="root")
-    admin(cluster, "role delete export")
 
 
 def test_an_application_can_erase_the_subjects_of_its_role(cluster):
@@ -165,7 +165,7 @@ def test_an_application_can_erase_the_subjects_of_its_role(cluster):
 
     denied, hidden, none = grpc.StatusCode.PERMISSION_DENIED, field(2, 1), b""
     assert call("Erase", "person/3/") == denied
-    admin(cluster, "role grant-permission care erase person/3 --prefix")
+    run_confirmed(cluster, *"role grant-permission care erase person/3 --prefix".split())
     cluster.strongroom("put", "person/3/a", "1")
     assert [call(method, "person/4/") for method in ("Erase", "Cancel", "Query")] == [denied] * 3
     assert call("Query", "person/3/") == none

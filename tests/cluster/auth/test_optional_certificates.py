@@ -17,6 +17,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.audit.report import Report
 from harness.auth.methods import SERVED, field
+from harness.auth.users import run_confirmed
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
@@ -36,9 +37,9 @@ def node(tmp_path_factory):
         configure(cluster.nodes[0], SETTINGS)
         cluster.start()
         cluster.etcdctl("role", "add", "care")
-        cluster.etcdctl("role", "grant-permission", "care", "--prefix", "readwrite", "care/")
+        run_confirmed(cluster, "role", "grant-permission", "care", "--prefix", "readwrite", "care/")
         cluster.etcdctl("user", "add", "nurse:secret")
-        cluster.etcdctl("user", "grant-role", "nurse", "care")
+        run_confirmed(cluster, "user", "grant-role", "nurse", "care")
         yield cluster.nodes[0]
     finally:
         cluster.close()

@@ -113,6 +113,7 @@ def with_auth(tmp_path_factory):
         cluster.start()
         for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
                       "user grant-role app root", "role add export", "user grant-role app export",
+                      "role grant-permission export readwrite p --from-key",
                       "user add ops --no-password", "role add ops", "user grant-role ops ops",
                       "role grant-permission ops readwrite scratch/ --prefix", "auth enable"):
             cluster.strongroom(*words.split())

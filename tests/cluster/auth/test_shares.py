@@ -16,12 +16,14 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import http2, messages
 from harness.admin import metric
+from harness.auth.users import run_confirmed
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.settings import configure, reload
 
 MIB = 1 << 20
 SETTINGS = {"auth.required": True, "audit.enabled": True, "audit.read_prefixes": ["care/", "jobs/audited"],
-            "memory_limit_bytes": 256 * MIB, "erasure.subjects": ["care/*/", "jobs/*/"], "erasure.grace_period": "1d"}
+            "memory_limit_bytes": 256 * MIB, "erasure.subjects": ["care/*/", "jobs/*/"], "erasure.grace_period": "1d",
+            "cluster.administrators": ["root", "officer"], "access.users": [{"name": "root", "roles": ["compact"]}]}
 TINY = {"client.share_percent": 1}
 
 
@@ -34,7 +36,7 @@ class User:
         commands = [("user", "add", name, "--no-password"), ("role", "add", name), ("user", "grant-role", name, name),
                     *(("role", "grant-permission", name, right, f"{name}/", "--prefix") for right in ("readwrite", "erase"))]
         for words in commands if has_role else commands[:1]:
-            cluster.strongroom(*words, client="root")
+            run_confirmed(cluster, *words)
         self.channel = node.channel(client=name)
 
     def start(self, method, request, **options):
@@ -76,6 +78,7 @@ class User:
 
 def start(cluster, settings, names=("care", "jobs")):
     cluster.pki.client("root")
+    cluster.pki.client("officer")
     cluster.caller = "root"
     configure(cluster.nodes[0], {**SETTINGS, **settings})
     cluster.start()
@@ -104,7 +107,7 @@ def test_the_share_of_the_audit_log_survives_a_restart_and_grows_with_the_budget
 def test_the_only_application_is_not_limited(one_node):
     [care] = start(one_node, {**TINY, "audit.budget_bytes": MIB // 8, "storage.quota_bytes": 32 * MIB}, ["care"])
     User(care.node, "idle", has_role=False)
-    one_node.etcdctl("get", "care/1/k")
+    one_node.etcdctl("get", "other")
     assert not any(delete_nothing(care, i) for i in range(20))
     wait_for(lambda: metric(care.node, "audit_bytes") > metric(care.node, "audit_budget_bytes"), "a flush")
     assert not any(care.call("KV/Range", messages.RangeRequest(key=b"care/" + b"x" * 30000)) for _ in range(20))
@@ -212,7 +215,7 @@ def test_leaked_connections_streams_and_requests_have_shares(one_node, with_toke
     if with_token:  # with the certificate of its neighbor
         one_node.etcdctl("user", "delete", "jobs")
         one_node.etcdctl("user", "add", "jobs:a long password")
-        one_node.etcdctl("user", "grant-role", "jobs", "jobs")
+        run_confirmed(one_node, "user", "grant-role", "jobs", "jobs")
         login = rpc_pb2_grpc.AuthStub(care.channel).Authenticate(rpc_pb2.AuthenticateRequest(name="jobs", password="a long password"))
         client, token = "care", http2.field(b"token", login.token.encode())
 

@@ -376,7 +376,8 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
             "user add ann", "user add leaver --no-password", "role add care", "role add billing", "role add obsolete",
             *(f"user grant-role ann {role}" for role in ("care", "billing", "obsolete")),
             *(f"role grant-permission care readwrite {prefix} --prefix" for prefix in ("k/", "narrowed/", "revoked/")),
-            "role grant-permission care erase person/ --prefix", "auth enable")
+            "role grant-permission care erase person/ --prefix", "role add root", "role grant-permission root readwrite person/ --prefix",
+            "auth enable")
         write(cluster, 0, 2)
         point, before = deployment.wait_backed_up(), access(cluster)
         cluster.strongroom("backup", "create")

@@ -15,7 +15,7 @@ import pytest
 
 from harness.admin import metric
 from harness.audit.cluster import configure, search
-from harness.auth.users import setup_users
+from harness.auth.users import grant_all_keys, setup_users
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command, cli_json
 from harness.encryption.rotation import wait_destroyed
@@ -215,6 +215,7 @@ def test_uploads_are_checked_authorized_and_audited(web):
     web.put("secret", b"x")
     for words in ("user add app --no-password", "user grant-role app root"):
         cluster.strongroom(*words.split())
+    grant_all_keys(cluster, "app")
     setup_users(cluster)
     writer, reader, key = Web(web.node, "writer", "www"), Web(web.node, "reader", "rrr"), b"care/a"
     upload = writer.blob("create", key=key)["upload"]

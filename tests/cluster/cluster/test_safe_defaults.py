@@ -16,13 +16,14 @@ from harness.initialized import NODES, Initialized, openssl, run
 
 
 def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
-    cluster = Initialized(stack, "--audit-reads=person/", "--subjects=person/*/")
+    cluster = Initialized(stack, "--audit-reads=person/", "--subjects=person/*/", "--user=care=person/")
     assert run("cert", "create-client", "app", "--dir=r/operator").returncode == 0
     cluster.start_all()
     # The client retries until the first moment at which the cluster serves.
     assert "user name is empty" in cluster.call("r/operator/app", "put", "a", "b").stderr
-    assert cluster.root("put", "person/1/a", "b").returncode == 0
-    assert cluster.root("get", "person/1/a").stdout.strip() == "b"
+    assert cluster.call("r/operator/care", "put", "person/1/a", "b").returncode == 0
+    assert cluster.call("r/operator/care", "get", "person/1/a").stdout.strip() == "b"
+    assert "permission denied" in cluster.root("get", "person/1/a").stderr
     assert cluster.root("policy", "show").stdout.count("8y") == 2  # of the subjects' versions and of the audit log
     entries = [json.loads(line) for line in cluster.root("audit", "search", "--json").stdout.splitlines()]
     assert {"auth.policy", "put", "range"} <= {entry["operation"] for entry in entries}
@@ -34,12 +35,14 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
         return cluster.root("user", "passwd", "root", NEW_PASSWORD=password)
 
     def log_in(password):
-        return cluster.call("r/operator/app", "get", "person/1/a", "--user=root", PASSWORD=password)
+        return cluster.call("r/operator/app", "put", "a", "b", "--user=root", PASSWORD=password)
 
     assert "authentication failed" in log_in("x").stderr
     assert "12 char" in set_password("Eleven-ch4r").stderr
     assert set_password("only two classes").returncode != 0
-    assert set_password("Twelve-ch4rs").returncode == 0 and log_in("Twelve-ch4rs").returncode == 0
+    assert "pending confirm 1" in set_password("Twelve-ch4rs").stdout
+    assert cluster.call("r/operator/officer", "pending", "confirm", "1").returncode == 0
+    assert log_in("Twelve-ch4rs").returncode == 0
 
     # The documented SSH tunnel leads to the status page.
     tunnel = re.search(r"ssh -N -L \S+", cluster.made.stdout)[0]

@@ -139,7 +139,8 @@ def enable_authentication(cluster, password):
     set_password(cluster, "add", password)
     for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
                  "user grant-role app root", "role add care", "role grant-permission care readwrite / --prefix",
-                 "role grant-permission care read person/ --prefix", "user grant-role care care", "auth enable"):
+                 "role grant-permission care read person/ --prefix", "user grant-role care care",
+                 "role add root", "role grant-permission root readwrite person/ --prefix", "auth enable"):
         cluster.strongroom(*line.split())
 
 

@@ -38,6 +38,7 @@ def protect(cluster):
     for name in ("root", "officer"):
         cluster.pki.client(name)
     cluster.auth, cluster.caller = AUTH, "root"
+    cluster.top_level["access"] = {"users": [{"name": "root", "roles": ["care"]}], "roles": [{"name": "care", "readwrite": ["person/"]}]}
     for node in cluster.nodes:
         node.administrators, node.subjects, node.grace_period_ms = ["root", "officer"], [PATTERN], None
     audited.configure(cluster.nodes)

@@ -31,14 +31,15 @@ def configure(nodes, **section):
 
 
 def start_requiring_attribution(cluster, prefix):
-    """Audits all access below the prefix, which the client app may use only for an end user. root is an administrator."""
+    """Audits all access below the prefix, which the client app may use only for an end user. root is an administrator,
+    and has a grant without that rule."""
     cluster.pki.client("root")
     for node in cluster.nodes:
         node.subjects, node.grace_period_ms = ["care/*/"], None
     configure(cluster.nodes, read_prefixes=[prefix])
     cluster.start()
     for line in ("role add root", "role add care", "user add root --no-password", "user add app --no-password",
-                 "user grant-role root root", "user grant-role app care",
+                 "user grant-role root root", "user grant-role app care", f"role grant-permission root readwrite {prefix} --prefix",
                  f"role grant-permission care readwrite {prefix} --prefix", f"role grant-permission care erase {prefix} --prefix",
                  f"role require-attribution care {prefix} --prefix", "auth enable"):
         cluster.strongroom(*line.split(), client="root")

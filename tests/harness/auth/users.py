@@ -1,10 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates users and roles, and enables authentication."""
 
-
-
+import json
 
 ROOT = ("--user", "root:open sesame")
+
+
+def grant_all_keys(cluster, user, **options):
+    """Lets the user read and write the protected keys too. With authentication and a grace period, that would wait."""
+    for words in (("role", "add", "records"), ("role", "grant-permission", "records", "readwrite", "", "--prefix"),
+                  ("user", "grant-role", user, "records")):
+        cluster.strongroom(*words, **options)
+
+
+def run_confirmed(cluster, *words):
+    """Runs a command as root. If it becomes a pending action, officer confirms that."""
+    lines = cluster.strongroom(*words, "--json", client="root").stdout.splitlines()
+    if lines and (action := json.loads(lines[0]).get("pending")):
+        cluster.strongroom("pending", "confirm", str(action), client="officer")
 
 
 def setup_users(cluster):

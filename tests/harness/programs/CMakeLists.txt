@@ -25,3 +25,8 @@ target_link_options(strongroomd_next PRIVATE LINKER:--wrap=sr_config_load)
 add_executable(strongroomd_false_index false_index.c)
 target_link_libraries(strongroomd_false_index PRIVATE sr_daemon)
 target_link_options(strongroomd_false_index PRIVATE LINKER:--wrap=sr_audit_indexer_add)
+# strongroomd without one of the rules that restrict an administrator.
+add_executable(strongroomd_unguarded unguarded.c)
+target_link_libraries(strongroomd_unguarded PRIVATE sr_daemon)
+target_link_options(strongroomd_unguarded PRIVATE
+    LINKER:--wrap=sr_access_permits,--wrap=sr_access_change_widens,--wrap=sr_access_withholds,--wrap=sr_safeguards_check)
