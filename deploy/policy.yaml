@@ -11,6 +11,10 @@ cluster:
   # leader, set alarms, compact, and manage backups. By default the role root may, or without
   # authentication every client. Only these names can confirm a pending action, so list at least two.
   # administrators: [operations]
+  # Up to 256 bindings of a name to a key, as `strongroom cert binding` prints them. A name can have several.
+  # The cluster rejects a certificate with such a name and another key, so the CA cannot issue that identity.
+  # Bind every administrator. Any change is a pending action. Default: the CA alone decides.
+  # public_keys: ["operations=sha256:5f1c0de2a7b94c3e8d6f0a1b2c3d4e5f60718293a4b5c6d7e8f9012345678abc"]
   # Up to 64 common names that may seal a node; never the name of a node. Default: the names in
   # administrators. Without either list, no client can seal.
   # sealers: [security-officer]

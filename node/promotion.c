@@ -145,12 +145,15 @@ static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *er
     pack_later_rows(later, &node->backup_read.response);
     sr_buf_close(&node->backup_read.revoked);
     node->backup_read.revoked = SR_TAKE(later->revoked);
+    sr_buf_close(&node->backup_read.revoked_names);
+    node->backup_read.revoked_names = SR_TAKE(later->revoked_names);
     node->backup_read.run_id = run_id;
     node->backup_read.finished_ms = sr_clock_monotonic_ms();
     return SR_OK;
 }
 
-static bool is_revoked_in_backups(const struct sr_node *node, uint64_t revocation_id)
+static bool is_revoked_in_backups(const struct sr_node *node, const char *name,
+                                  uint64_t revocation_id)
 {
     struct sr_reader reader =
         sr_reader_of(node->backup_read.revoked.data, node->backup_read.revoked.size);
@@ -158,11 +161,16 @@ static bool is_revoked_in_backups(const struct sr_node *node, uint64_t revocatio
     while (!is_revoked && sr_reader_left(&reader) > 0) {
         is_revoked = sr_read_u64(&reader) == revocation_id;
     }
+    reader =
+        sr_reader_of(node->backup_read.revoked_names.data, node->backup_read.revoked_names.size);
+    while (!is_revoked && sr_reader_left(&reader) > 0) {
+        is_revoked = sr_bytes_equal(sr_read_bytes(&reader, sr_read_u8(&reader)), sr_bytes_of(name));
+    }
     return is_revoked;
 }
 
-int sr_node_read_backups(void *arg, uint64_t run_id, uint64_t revocation_id, struct sr_buf *out,
-                         struct sr_err *err)
+int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
+                         struct sr_buf *out, struct sr_err *err)
 {
     struct sr_node *node = arg;
     Strongroom__V1__FailoverReadResponse own = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
@@ -170,7 +178,7 @@ int sr_node_read_backups(void *arg, uint64_t run_id, uint64_t revocation_id, str
     bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
     int status = is_known ? SR_OK : read_backups(node, run_id, err);
     if (status == SR_OK) { /* two packed messages in a row are read as one */
-        own.revokes_caller = is_revoked_in_backups(node, revocation_id);
+        own.revokes_caller = is_revoked_in_backups(node, actor, revocation_id);
         sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
         sr_message_append(out, &own.base);
     }
@@ -197,9 +205,10 @@ static int check_backups(struct sr_node *node, const struct sr_failover_call *ca
     uint64_t read_ms = node->backup_read.finished_ms;
     bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
     int status = is_recent ? SR_OK : read_backups(node, 0, err);
-    if (status == SR_OK && is_revoked_in_backups(node, call->revocation_id)) {
+    if (status == SR_OK && is_revoked_in_backups(node, call->actor, call->revocation_id)) {
         status = sr_err_set(err, SR_KEY, "the backups show that this certificate has been revoked");
-    } else if (status == SR_OK && is_revoked_in_backups(node, approver)) {
+    } else if (status == SR_OK && approval != NULL &&
+               is_revoked_in_backups(node, approval->name, approver)) {
         status = sr_err_set(err, SR_KEY,
                             "the backups show that the second certificate has been revoked");
     }

@@ -6,12 +6,26 @@
  */
 #include <string.h>
 
+#include "base/check.h"
 #include "node/cluster/policy/task.h"
+#include "node/net/tls_identity.h"
 #include "node/net/tls_revoked.h"
 #include "node/node_internal.h"
+#include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 
 static struct sr_tls_bundle *kept[SR_PORT_COUNT]; /* from one node to the next */
+
+/* Only the client port gets them. Otherwise one administrator could disconnect all members, or the
+ * monitoring that would report it. Returns whether they have changed. */
+static bool load_identities(struct sr_node *node, const Strongroom__V1__PolicyState *state)
+{
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    sr_check(sr_policy_unpack(state->settings, state->n_settings, &policy, &(struct sr_err){0}) ==
+             SR_OK);
+    return sr_tls_port_set_identities(sr_certificates_port(node->certificates, SR_PORT_CLIENT),
+                                      sr_identities_rules(&policy, state));
+}
 
 /* Gives the ports the revocations in the node's state. Returns whether they have changed. */
 static bool load_revocations(struct sr_node *node)
@@ -26,6 +40,9 @@ static bool load_revocations(struct sr_node *node)
     if (has_changed) {
         sr_log(SR_LOG_INFO, "certificates", "following the cluster's revocations", "count=%zu",
                state->n_revoked);
+    }
+    if (state->epoch != node->revocations_epoch && state->version > 0) {
+        has_changed |= load_identities(node, state);
     }
     node->revocations_epoch = state->epoch;
     return has_changed;
@@ -87,6 +104,10 @@ int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
     }
     node->certificates = sr_certificates_new(kept);
     memset(kept, 0, sizeof(kept));
+    /* Until the state has a policy, the administrators are those of the initial one. */
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    (void)sr_tls_port_set_identities(sr_certificates_port(node->certificates, SR_PORT_CLIENT),
+                                     sr_identities_rules(&node->config->policy, state));
     (void)load_revocations(node);
     sr_node_configure_tls(node);
     return SR_OK;

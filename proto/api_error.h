@@ -309,7 +309,21 @@ enum sr_grpc_code {
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
       "strongroom: too many actions are pending: confirm or cancel some")                          \
-    X(CERTIFICATE_REVOKED, PERMISSION_DENIED, "strongroom: the client's certificate is revoked")
+    X(CERTIFICATE_REVOKED, PERMISSION_DENIED, "strongroom: the client's certificate is revoked")   \
+    X(KEY_NOT_BOUND, PERMISSION_DENIED,                                                            \
+      "strongroom: cluster.public_keys binds the certificate's name to another key")               \
+    X(IDENTITY_REVOKED, PERMISSION_DENIED, "strongroom: the client's identity is revoked")         \
+    X(ADMINISTRATOR_REVOKED, PERMISSION_DENIED,                                                    \
+      "strongroom: this administrator is revoked, and can only revoke the administrator who did "  \
+      "that: see docs/operations/revoke.md")                                                       \
+    X(IDENTITY_INVALID, INVALID_ARGUMENT,                                                          \
+      "strongroom: name: must have 1 to 255 bytes, and no control characters")                     \
+    X(IDENTITY_NOT_REVOKED, NOT_FOUND, "strongroom: name: this identity is not revoked")           \
+    X(LAST_ADMINISTRATOR, FAILED_PRECONDITION,                                                     \
+      "strongroom: cluster.administrators must list an identity that could undo this revocation")  \
+    X(TOO_MANY_REVOKED, FAILED_PRECONDITION,                                                       \
+      "strongroom: too many identities are revoked: reinstate those whose certificates have "      \
+      "expired")
 
 enum sr_api_error {
 #define X(name, code, text) SR_API_##name,

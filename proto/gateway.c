@@ -190,6 +190,8 @@ static const struct sr_gateway_method methods[] = {
     OWN("policy/apply", "Policy/Apply", policy_apply, policy_change),
     OWN("policy/confirm", "Policy/Confirm", pending_action, policy_change),
     OWN("policy/cancel", "Policy/Cancel", pending_action, policy_change),
+    OWN("policy/revoke-identity", "Policy/RevokeIdentity", identity, policy_change),
+    OWN("policy/reinstate-identity", "Policy/ReinstateIdentity", identity, policy_change),
     OWN("policy/describe-access", "Policy/DescribeAccess", describe_access, describe_access),
     OWN("policy/open-emergency-access", "Policy/OpenEmergencyAccess", emergency_access,
         policy_change),

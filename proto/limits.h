@@ -281,6 +281,10 @@
 #define SR_REVOKED_PER_COMMAND_MAX 1024
 /* Names in cluster.administrators. */
 #define SR_ADMINISTRATORS_MAX 64
+/* Entries of cluster.public_keys. */
+#define SR_BOUND_KEYS_MAX 256
+/* Identities that are revoked by name. An administrator can be revoked even beyond this. */
+#define SR_REVOKED_IDENTITIES_MAX 512
 /* The log that the leader retains for a follower that is fetching a snapshot: this multiple of its
  * normal retention, but at least the minimum size, and for at most the maximum time. After that,
  * the follower starts over. */

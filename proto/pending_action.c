@@ -15,6 +15,8 @@ struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *act
         return (struct sr_action_kind){"discard", "discard the remainder of a superseded cluster"};
     case SR_ACTION_KIND(MERGE):
         return (struct sr_action_kind){"merge", "finish the merge of a superseded cluster"};
+    case SR_ACTION_KIND(REINSTATE):
+        return (struct sr_action_kind){"reinstate", "reinstate a revoked identity"};
     case SR_ACTION_KIND(DROP_INDEX):
         return (struct sr_action_kind){"drop", "drop a unique index"};
     case SR_ACTION_KIND(ACCESS):
@@ -41,6 +43,9 @@ void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct
     case SR_ACTION_KIND(MERGE):
         sr_buf_append_u64(out, action->merge->cluster_id);
         sr_buf_append_text(out, action->merge->target);
+        break;
+    case SR_ACTION_KIND(REINSTATE):
+        sr_buf_append_text(out, action->reinstate->name);
         break;
     case SR_ACTION_KIND(DROP_INDEX):
         sr_buf_append_text(out, action->drop_index);

@@ -1,7 +1,7 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
-    access/emergency.c access/merge_changes.c access/merge_signers.c access/witness.c
+    access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/operations.c
     audit/report.c audit/report_access.c audit/report_audit.c
     audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
@@ -14,7 +14,7 @@ add_executable(strongroom
     cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
-    encryption/issued.c encryption/renew.c
+    encryption/issued.c encryption/public_key.c encryption/renew.c
     erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c
     history/history.c
     index/find.c index/index.c

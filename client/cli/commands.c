@@ -33,7 +33,7 @@ static const struct {
      {policy_commands, default_policy_commands, pending_commands, dictionary_commands,
       user_commands, role_commands, auth_commands, emergency_commands, access_commands,
       access_merge_commands, audit_commands, report_commands, keygen_commands, rotation_commands,
-      cert_commands, renew_commands}},
+      cert_commands, renew_commands, identity_commands}},
     {"Operations",
      {status_commands, member_commands, wait_commands, init_commands, reload_commands,
       seal_commands, drain_commands, switchover_commands, promote_commands, rehearsal_commands,

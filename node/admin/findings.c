@@ -17,6 +17,7 @@
 #include "proto/member.h"
 #include "proto/pending_action.h"
 #include "proto/rpc.pb-c.h"
+#include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 
 /* More than the largest cluster can have at once. */
@@ -66,6 +67,8 @@ SR_FINDING_KIND(action_pending, SR_NOTICE,
                 "review it with `strongroom pending list`, and confirm or cancel it");
 SR_FINDING_KIND(emergency_access, SR_WARNING,
                 "review it with `strongroom emergency list`, and close it when it is not needed");
+SR_FINDING_KIND(administrator_revoked, SR_WARNING,
+                "replace that administrator in the policy; see docs/operations/revoke.md");
 SR_FINDING_KIND(disk_full, SR_CRITICAL, "free disk space; see docs/operations/space.md");
 SR_FINDING_KIND(disk_stalled, SR_CRITICAL, "repair the disk; the node resumes when it responds");
 SR_FINDING_KIND(diverged, SR_CRITICAL,
@@ -263,6 +266,25 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
     }
 }
 
+/* A revoked administrator can read nothing through the API, and learns here whom to revoke. */
+static void check_administrators(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    static const char path[] = "cluster.administrators[";
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    for (size_t i = 0; i < state->n_settings; i++) {
+        const Strongroom__V1__PolicySetting *setting = state->settings[i];
+        const Strongroom__V1__RevokedIdentity *revoked =
+            strncmp(setting->path, path, strlen(path)) == 0
+                ? sr_identities_find_revoked(state, setting->value)
+                : NULL;
+        if (revoked != NULL) {
+            sr_findings_add(findings, &administrator_revoked, revoked->name,
+                            "the administrator %.200s was revoked by %.200s", revoked->name,
+                            revoked->administrator);
+        }
+    }
+}
+
 /* Names no subject, because the status page shows no keys. */
 static void check_emergencies(const struct sr_admin_options *node, struct sr_findings *findings)
 {
@@ -390,5 +412,6 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
     if (view.info.leader != 0 && !view.info.is_detached) {
         sr_backup_findings(node, findings);
     }
+    check_administrators(node, findings); /* last, so that these displace no other finding */
     sr_admin_members_free(&view);
 }

@@ -61,9 +61,25 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
     return true;
 }
 
+/* A lagging node serves administrators however old its policy is, so apply checks their keys again.
+ * For other calls, auth.max_staleness bounds that age, and their commands stay small. */
+static bool is_administrative(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_COMPACTION;
+}
+
 static bool encode(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command)
 {
     command->revocation_id = pending->call->revocation_id; /* not part of the request's size */
+    if (pending->call->key_fingerprint != NULL && is_administrative(command)) {
+        command->key_fingerprint = (ProtobufCBinaryData){
+            SR_KEY_FINGERPRINT_BYTES, sr_unconst(pending->call->key_fingerprint)};
+    }
     if (!api_resolve_blobs(api, pending, command)) {
         return false;
     }

@@ -94,8 +94,16 @@ static void list_revoked(struct sr_later_rows *later)
     while (sr_control_row_read(&reader, &row)) {
         Strongroom__ControlValue *value = NULL;
         sr_arena_reset(&arena);
-        if (row.id[0] == SR_CONTROL_KIND(REVOCATION) && row.value.size > 0 &&
-            sr_control_value_unpack(&row, &arena, &value, &(struct sr_err){0}) == SR_OK) {
+        bool is_name = row.id[0] == SR_CONTROL_KIND(REVOKED_IDENTITY);
+        if ((!is_name && row.id[0] != SR_CONTROL_KIND(REVOCATION)) || row.value.size == 0 ||
+            sr_control_value_unpack(&row, &arena, &value, &(struct sr_err){0}) != SR_OK) {
+            continue;
+        }
+        if (is_name) {
+            size_t size = strnlen(value->revoked_identity->name, SR_ACTOR_BYTES_MAX);
+            sr_buf_append_u8(&later->revoked_names, (uint8_t)size);
+            sr_buf_append(&later->revoked_names, value->revoked_identity->name, size);
+        } else {
             sr_buf_append_u64(&later->revoked, value->revocation);
         }
     }
@@ -248,6 +256,7 @@ void sr_later_rows_free(struct sr_later_rows *later)
     if (later != NULL) {
         sr_control_changes_close(&later->changes);
         sr_buf_close(&later->revoked);
+        sr_buf_close(&later->revoked_names);
         sr_free(later);
     }
 }

@@ -38,6 +38,7 @@ struct sr_later_rows {
     struct sr_inherited inherited;     /* the backups that those are from */
     /* The revocation IDs u64 (node/net/tls_revoked.h) in the rows, even if those were too many. */
     struct sr_buf revoked;
+    struct sr_buf revoked_names; /* likewise the revoked identities, each after its size u8 */
     struct sr_later_loss losses[SR_PROMOTION_LOSSES_MAX];
     size_t loss_count;
 };

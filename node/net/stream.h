@@ -105,7 +105,7 @@ bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol);
 /* Whether the SAN of the peer's certificate has the DNS name @name, ignoring case. Wildcards do not
  * match. */
 bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name);
-/* Gets the SHA-256 of the public key in the peer's certificate. False: there is none. */
+/* Gets the key fingerprint (proto/identity.h) of the peer's certificate. False: there is none. */
 bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
 /* Returns the serial number of the peer's certificate, big-endian. Valid for the life of the
  * stream. */

@@ -150,6 +150,8 @@ int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
     SR_TRY(sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err));
     if (!sr_stream_is_anonymous(stream)) {
         sr_tls_read_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
+        stream->validation.is_revoked_administrator =
+            sr_tls_peer_is_revoked_administrator(stream->ssl);
     }
     return SR_OK;
 }

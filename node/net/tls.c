@@ -98,7 +98,7 @@ static int verify_peer(X509_STORE_CTX *check, void *arg)
     if (sk_X509_num(chain) > 2) { /* a ticket omits the intermediates, which may be revoked */
         sr_check(SSL_set_num_tickets(ssl, 0) == 1);
     }
-    int result = sr_tls_check_revocation(tls->port, chain);
+    int result = sr_tls_check_peer_chain(tls->port, chain);
     X509_STORE_CTX_set_error(check, result);
     return result == X509_V_OK;
 }

@@ -193,6 +193,7 @@ void sr_tls_port_free(struct sr_tls_port *port)
     if (port != NULL) {
         sr_tls_bundle_free(port->bundle);
         sr_free(port->revoked);
+        sr_identity_rules_close(&port->identities);
         pthread_mutex_destroy(&port->mutex);
         sr_free(port);
     }

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 
 #include "node/net/tls_bundle.h"
+#include "proto/identity.h"
 #include "proto/limits.h"
 
 #define TLS_FILE_COUNT 4
@@ -41,9 +42,10 @@ struct sr_tls_bundle {
 
 struct sr_tls_port {
     pthread_mutex_t mutex;
-    struct sr_tls_bundle *bundle; /* these three are under the mutex */
+    struct sr_tls_bundle *bundle; /* these four are under the mutex */
     uint64_t *revoked;            /* the cluster's revocation IDs, sorted */
     size_t revoked_count;
+    struct sr_identity_rules identities; /* empty, except on the client port */
     atomic_bool is_certificate_optional;
     atomic_uint changes; /* counts changes of the fields above */
 };
@@ -53,6 +55,7 @@ struct tls_validation {
     unsigned changes;
     enum sr_tls_status status;
     int64_t expires_s; /* since 1970; 0: not computed yet */
+    bool is_revoked_administrator;
 };
 
 struct sr_tls {
@@ -131,6 +134,12 @@ bool sr_tls_has_alpn(const SSL *ssl, const char *protocol);
 /* As sr_stream_peer_has_dns_name and sr_stream_peer_key. */
 bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name);
 bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32]);
+/* As sr_tls_key_fingerprint, for the key in @certificate, which may be NULL. */
+bool sr_tls_certificate_key(const X509 *certificate, uint8_t ret[SR_KEY_FINGERPRINT_BYTES]);
+/* As sr_tls_check_revocation, but a leaf that the identity rules reject counts as revoked too. A
+ * revoked administrator may still connect (decision 0222). */
+int sr_tls_check_peer_chain(struct sr_tls_port *port, STACK_OF(X509) * chain);
+bool sr_tls_peer_is_revoked_administrator(const SSL *ssl);
 
 /* stream_tls.c */
 /* Reads the common name or, without one, the SPIFFE ID (decision 0076). "" if it is ambiguous. */

@@ -304,7 +304,7 @@ int sr_tls_verify_peer(const SSL *ssl)
         sr_check(chain != NULL && sk_X509_push(chain, SSL_get0_peer_certificate(ssl)) > 0);
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    int result = sr_tls_check_revocation(tls->port, chain);
+    int result = sr_tls_check_peer_chain(tls->port, chain);
     if (result != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
         !has_anchor(bundle, chain)) {
         result = X509_V_ERR_CERT_UNTRUSTED;
@@ -343,6 +343,12 @@ enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *vali
     unsigned changes = atomic_load(&tls->port->changes);
     if (changes != validation->changes) {
         int result = sr_tls_verify_peer(ssl);
+        /* A revoked administrator may connect again, but its running calls must end. */
+        bool was_revoked = validation->is_revoked_administrator;
+        validation->is_revoked_administrator = sr_tls_peer_is_revoked_administrator(ssl);
+        if (validation->is_revoked_administrator && !was_revoked) {
+            result = X509_V_ERR_CERT_REVOKED;
+        }
         validation->changes = changes;
         validation->status = result == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
                              : result == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_ENDING

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "node/net/tls_identity.h"
 #include "node/net/tls_internal.h"
 
 #define CHAIN_LENGTH_MAX 8
@@ -80,7 +81,9 @@ static int check_chain(struct sr_tls_port *port, STACK_OF(X509) * chain,
     int result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT,
                                ignores_dates ? X509_V_FLAG_NO_CHECK_TIME : 0, &path);
     if (result == X509_V_OK && tolerance != SR_TLS_ALLOW_REVOKED) {
-        result = sr_tls_check_revocation(port, path);
+        result = sr_tls_port_check_identity(port, sk_X509_value(path, 0)) == SR_API_NONE
+                     ? sr_tls_check_revocation(port, path)
+                     : X509_V_ERR_CERT_REVOKED;
     }
     sr_tls_bundle_free(bundle);
     sk_X509_pop_free(path, X509_free);

@@ -60,6 +60,7 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.token = "";
     call->call.actor = connection->actor;
     call->call.revocation_id = connection->revocation_id;
+    call->call.key_fingerprint = connection->has_key ? connection->key_fingerprint : NULL;
     call->call.is_anonymous = connection->is_anonymous;
     call->call.has_logged_in = &connection->has_logged_in;
     call->call.client = (struct sr_bytes){connection->client, connection->client_size};
@@ -193,6 +194,8 @@ void rpc_set_client_identity(struct rpc_connection *connection, const struct sr_
     size_t address_size = strnlen(address, SR_CLIENT_BYTES_MAX - 1 - size);
     snprintf(connection->actor, sizeof(connection->actor), "%s", sr_stream_peer_name(stream));
     connection->revocation_id = sr_stream_peer_revocation_id(stream);
+    connection->has_key =
+        !sr_stream_is_anonymous(stream) && sr_stream_peer_key(stream, connection->key_fingerprint);
     connection->client[0] = (uint8_t)size;
     memcpy(connection->client + 1, serial.data, size);
     memcpy(connection->client + 1 + size, address, address_size);

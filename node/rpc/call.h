@@ -74,10 +74,11 @@ struct sr_call {
     uint64_t page_bytes;  /* metadata strongroom-page-bytes; 0: no limit */
     uint8_t request_id[16];
     uint8_t request_tag[16];
-    struct sr_bytes client;      /* serial number length (u8), certificate serial number, address */
-    uint64_t revocation_id;      /* of the certificate (node/net/tls_revoked.h); 0: none */
-    struct sr_bytes attribution; /* packed, from the metadata (proto/attribution.h) */
-    bool is_anonymous;           /* the client presented no certificate, and actor is "" */
+    struct sr_bytes client; /* serial number length (u8), certificate serial number, address */
+    uint64_t revocation_id; /* of the certificate (node/net/tls_revoked.h); 0: none */
+    const uint8_t *key_fingerprint; /* of the certificate (proto/identity.h); NULL: none */
+    struct sr_bytes attribution;    /* packed, from the metadata (proto/attribution.h) */
+    bool is_anonymous;              /* the client presented no certificate, and actor is "" */
     /* If is_anonymous, the service sets this after a valid password or token. Until then, the
      * connection counts as a pending handshake (node/net/handshakes.h). */
     bool *has_logged_in;

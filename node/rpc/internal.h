@@ -22,6 +22,7 @@
 #include "node/rpc/grpc.h"
 #include "node/rpc/rpc.h"
 #include "proto/gateway.h"
+#include "proto/identity.h"
 #include "proto/limits.h"
 #include "proto/to_json.h"
 
@@ -190,6 +191,8 @@ struct rpc_connection {
     uint8_t client[SR_CLIENT_BYTES_MAX]; /* as in struct sr_call */
     size_t client_size;
     uint64_t revocation_id;
+    bool has_key;
+    uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
 };
 
 /* Whether the client has presented neither a certificate, nor a valid password or token. */

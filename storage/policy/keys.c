@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "proto/identity.h"
 #include "proto/subject.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/policy/policy.h"
@@ -33,6 +34,13 @@ static const char *key_pattern(const char *text)
                ? NULL
                : "must be a prefix like \"person/*/\": up to 127 ASCII characters, with each star "
                  "as an entire segment before a slash";
+}
+
+static const char *binding(const char *text)
+{
+    return sr_binding_parse(text, &(struct sr_identity_rule){0})
+               ? NULL
+               : "must be NAME" SR_BINDING_SEPARATOR "HEX, as `strongroom cert binding` prints it";
 }
 
 static const char *recovery_key(const char *text)
@@ -152,6 +160,7 @@ static const struct sr_config_key index_keys[] = {
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
+    LIST("cluster.public_keys", cluster.public_keys, OF(binding), 0, SR_BOUND_KEYS_MAX),
     LIST("cluster.sealers", cluster.sealers, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
     LIST("cluster.takeover_keys", cluster.takeover_keys, OF(recovery_key), 1, SR_RECOVERY_KEYS_MAX),
     LIST("cluster.preferred_zones", cluster.preferred_zones, OF(sr_schema_check_name), 1, SR_MEMBERS_MAX, NEUTRAL),

@@ -6,7 +6,9 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "proto/identity.h"
 #include "proto/subject.h"
 #include "storage/policy/declarations.h"
 #include "storage/policy/diff.h"
@@ -25,6 +27,26 @@ static int check_subjects(const struct sr_config_source *source, const struct sr
                 return sr_config_reject(
                     source, err, path,
                     "overlaps erasure.subjects[%u]: a record has only one subject", k);
+            }
+        }
+    }
+    return SR_OK;
+}
+
+/* The holder of a key with two names could confirm their own actions. */
+static int check_public_keys(const struct sr_config_source *source, const struct sr_policy *policy,
+                             struct sr_err *err)
+{
+    char *const *bindings = policy->cluster.public_keys;
+    char path[SR_CONFIG_PATH_MAX];
+    for (unsigned i = 0; i < policy->cluster.public_keys_count; i++) {
+        const char *digits =
+            bindings[i] + strlen(bindings[i]) - (size_t)2 * SR_KEY_FINGERPRINT_BYTES;
+        for (unsigned k = 0; k < i; k++) {
+            if (strcasecmp(digits, bindings[k] + strlen(bindings[k]) - strlen(digits)) == 0) {
+                (void)snprintf(path, sizeof(path), "cluster.public_keys[%u]", i);
+                return sr_config_reject(source, err, path,
+                                        "has the same key as cluster.public_keys[%u]", k);
             }
         }
     }
@@ -89,6 +111,7 @@ static int validate(const struct sr_config_source *source, const struct sr_polic
         return sr_config_reject(source, err, "auth.client_certificates",
                                 "can be optional only with auth.required: true");
     }
+    SR_TRY(check_public_keys(source, policy, err));
     SR_TRY(sr_declarations_validate(source, policy, err));
     return check_size(source, policy, err);
 }

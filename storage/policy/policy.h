@@ -86,6 +86,8 @@ struct sr_policy {
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
         unsigned administrators_count;
+        char **public_keys; /* bindings of names to keys (proto/identity.h) */
+        unsigned public_keys_count;
         char **sealers; /* identities that may seal; empty: the listed administrators */
         unsigned sealers_count;
         char **takeover_keys; /* public keys as text; empty: the recovery keys */

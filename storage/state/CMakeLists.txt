@@ -11,7 +11,7 @@ strongroom_library(sr_state
         index/build.c index/extract.c index/find.c index/update.c
         kv/cost.c kv/txn.c kv/txn_path.c kv/txn_read.c auth/users_command.c auth/users_lists.c
         control/install.c control/install_command.c control/install_context.c control/install_policy.c control/install_purges.c
-        control/install_subjects.c control/install_users.c control/from_keys.c control/stamp.c control/values.c pending/pending_list.c policy/revocations.c
+        control/install_subjects.c control/install_users.c control/from_keys.c control/stamp.c control/values.c pending/pending_list.c policy/revocations.c policy/identities.c policy/identity_command.c
         auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
         erasure/due.c erasure/resolve.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
         erasure/subject_result.c erasure/subject_command.c kv/command_values.c

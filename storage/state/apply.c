@@ -111,8 +111,9 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
     struct sr_usage usage = sr_usage_begin(store, command);
     sr_audit_before(store);
     context->cost = sr_cost_begin(store, context->entry_cost);
-    context->author =
-        command->actor[0] != 0 || command->user == NULL ? command->actor : command->user->user;
+    context->author = command->user == NULL
+                          ? command->actor
+                          : sr_author_of(command->actor, command->user, context->author_text);
     context->change_ms = command->wall_ms;
     int status = execute_and_audit(store, command, context, wanted, &outcome, err);
     context->author = NULL;

@@ -6,6 +6,7 @@
 #define SR_STORAGE_STATE_APPLY_INTERNAL_H
 
 #include "base/alloc.h"
+#include "proto/author.h"
 #include "proto/command.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/audit/audit_apply.h"
@@ -28,7 +29,8 @@ struct sr_apply_context {
     struct sr_cost cost; /* of the current command */
     size_t entry_cost;   /* of the entry's earlier commands */
     /* For the control rows that the current command changes. */
-    const char *author; /* borrowed from it; NULL: none */
+    const char *author; /* borrowed, usually from the next field; NULL: none */
+    char author_text[SR_AUTHOR_CHARS];
     uint64_t change_ms;
 };
 

@@ -146,6 +146,9 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
     case SR_ACTION_KIND(MERGE):
         append_id(text, ": ", action->merge->cluster_id);
         break;
+    case SR_ACTION_KIND(REINSTATE):
+        append_name(text, ": ", sr_bytes_of(action->reinstate->name));
+        break;
     case SR_ACTION_KIND(DROP_INDEX):
         append_name(text, ": ", sr_bytes_of(action->drop_index));
         break;
@@ -199,6 +202,10 @@ static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
         break;
     case SR_CONTROL_KIND(REVOCATION):
         append_id(text, "certificate revocation ", value->revocation);
+        break;
+    case SR_CONTROL_KIND(REVOKED_IDENTITY):
+        append_name(text, "revocation of the identity ",
+                    sr_bytes_of(value->revoked_identity->name));
         break;
     case SR_CONTROL_KIND(PENDING):
         describe_action(value->pending, text);
@@ -450,6 +457,25 @@ static void merge_revocation(const struct difference *difference)
     }
 }
 
+/* A thief's cluster has revoked the honest administrators, so their revocations are only listed. */
+static void merge_revoked_identity(const struct difference *difference)
+{
+    const struct sr_policy *policy = &difference->changes->own_policy;
+    const Strongroom__V1__RevokedIdentity *revoked = difference->named->revoked_identity;
+    char reason[sizeof(REASON) + SR_ACTOR_BYTES_MAX + 32];
+    (void)snprintf(reason, sizeof(reason), REASON ", where %.*s revoked it", SR_ACTOR_BYTES_MAX,
+                   revoked->administrator);
+    Strongroom__V1__IdentityRequest request = STRONGROOM__V1__IDENTITY_REQUEST__INIT;
+    request.name = revoked->name;
+    request.reason = reason;
+    if (difference->own == NULL && policy->cluster.administrators_count > 0 &&
+        !sr_policy_lists_administrator(policy, revoked->name)) {
+        add(difference, MERGE_RESTRICT, "add", POLICY_SERVICE "RevokeIdentity", &request.base);
+    } else if (difference->own == NULL || difference->other == NULL) {
+        list_only(difference);
+    }
+}
+
 /* Whether the other cluster has purged @key, and the running one has not. */
 static bool has_newer_purge(const struct difference *difference, struct sr_bytes key)
 {
@@ -614,6 +640,9 @@ static void translate(const struct difference *difference)
         break;
     case SR_CONTROL_KIND(REVOCATION):
         merge_revocation(difference);
+        break;
+    case SR_CONTROL_KIND(REVOKED_IDENTITY):
+        merge_revoked_identity(difference);
         break;
     case SR_CONTROL_KIND(PENDING):
         merge_pending(difference);

@@ -3,11 +3,14 @@
  * Implements `strongroom cluster init`, which generates the configuration, keys, and certificates
  * of a new cluster.
  */
+#include <errno.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/duration.h"
+#include "base/file.h"
 #include "client/cli/cluster/init_files.h"
 #include "client/cli/core/command.h"
 #include "client/cli/encryption/keygen.h"
@@ -57,7 +60,7 @@ static void warn_of_risks(const struct plan *plan)
         fputs("warning: without --backup, nothing is backed up\n", stderr);
     }
     if (plan->ca_key != NULL) {
-        fputs("warning: this CA can issue certificates that authenticate as root or as a node: use "
+        fputs("warning: this CA can issue certificates that authenticate as a user or a node: use "
               "one that issues only for this cluster\n",
               stderr);
     }
@@ -98,6 +101,36 @@ static json_t *report_protections(const struct plan *plan)
     return off;
 }
 
+static bool has_own_key(const struct plan *plan, size_t client)
+{
+    return plan->clients[client].public_key[0] != 0;
+}
+
+static void print_client_advice(const struct plan *plan)
+{
+    if (!has_own_key(plan, CLIENT_ROOT) && !has_own_key(plan, CLIENT_OFFICER)) {
+        puts("# Give root.crt and root.key to one administrator, and officer.crt and officer.key "
+             "to another.\n"
+             "# Both keys were made here, so a copy of this directory can act as both. "
+             "--public-key avoids that.");
+    }
+    for (size_t i = 0; i < plan->client_count; i++) {
+        const char *name = plan->clients[i].name;
+        if (has_own_key(plan, i)) {
+            printf("# Send %s.crt to the holder of %s.key.\n", name, name);
+        } else if (i >= BUILT_IN_CLIENTS) {
+            printf(
+                "# Move %s.crt and %s.key to that application: they give access to its records.\n",
+                name, name);
+        } else if (i != CLIENT_FAILOVER &&
+                   has_own_key(plan, CLIENT_ROOT) != has_own_key(plan, CLIENT_OFFICER)) {
+            printf("# %s.key was made here: keep it from the other administrator.\n", name);
+        }
+    }
+    puts("# Keep the CA's key offline: its holder can act as a node, or as any client without a "
+         "bound key.");
+}
+
 static void print_commands(const struct plan *plan)
 {
     const char *out = plan->out;
@@ -108,21 +141,16 @@ static void print_commands(const struct plan *plan)
     json_array_append_new(
         lines,
         json_sprintf("strongroom member wait %s --endpoints %s:2379 --cacert %s/operator/ca.crt "
-                     "--cert %s/operator/root.crt --key %s/operator/root.key",
-                     plan->nodes[0].name, plan->nodes[0].url_host, out, out, out));
+                     "--cert %s/operator/root.crt --key %s",
+                     plan->nodes[0].name, plan->nodes[0].url_host, out, out,
+                     has_own_key(plan, CLIENT_ROOT) ? "root.key"
+                                                    : SR_PATH(out, "operator/root.key")));
     for (size_t i = 0; !output_is_json() && i < json_array_size(lines); i++) {
         puts(json_string_value(json_array_get(lines, i)));
     }
     if (!output_is_json()) {
         printf("# Run these commands. Keep %s/operator safe, and off the nodes.\n", out);
-        puts(
-            "# Give root.crt and root.key to one administrator, and officer.crt and officer.key to "
-            "another.\n# Keep the CA's key offline: its holder can act as both.");
-    }
-    for (size_t i = 0; !output_is_json() && i < plan->policy.user_count; i++) {
-        const char *name = plan->policy.users[i].name;
-        printf("# Move %s.crt and %s.key to that application: they give access to its records.\n",
-               name, name);
+        print_client_advice(plan);
     }
     json_t *off = report_protections(plan);
     output_result(json_pack("{sssoso}", "directory", out, "commands", lines, "off", off),
@@ -193,6 +221,43 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
     return default_policy_parse(ctx, true, &plan->policy);
 }
 
+/* Gives a client the key that @text, NAME=FILE, describes. Returns why it is invalid, or NULL. */
+static const char *add_public_key(struct plan *plan, const char *text)
+{
+    for (size_t i = 0; i < plan->client_count; i++) {
+        struct plan_client *client = &plan->clients[i];
+        size_t size = strlen(client->name);
+        if (strncmp(text, client->name, size) != 0 || text[size] != '=') {
+            continue;
+        }
+        if (has_own_key(plan, i)) {
+            return "this name already has a key";
+        }
+        return realpath(text + size + 1, client->public_key) != NULL ? NULL : strerror(errno);
+    }
+    return "not NAME=FILE, where NAME is root, officer, failover, or a --user";
+}
+
+/* Call after the policy was read. */
+static int read_clients(const struct command_context *ctx, struct plan *plan)
+{
+    plan->clients[CLIENT_ROOT].name = "root";
+    plan->clients[CLIENT_OFFICER].name = "officer";
+    plan->clients[CLIENT_FAILOVER].name = "failover";
+    plan->client_count = BUILT_IN_CLIENTS;
+    for (size_t i = 0; i < plan->policy.user_count; i++) {
+        plan->clients[plan->client_count++].name = plan->policy.users[i].name;
+    }
+    const char *text = NULL;
+    for (size_t i = 0; (text = option_at(ctx, "--public-key", i)) != NULL; i++) {
+        const char *error = add_public_key(plan, text);
+        if (error != NULL) {
+            return command_usage(ctx, "--public-key %s: %s", text, error);
+        }
+    }
+    return EXIT_DONE;
+}
+
 /* Call after all voters were added. */
 static int read_standbys(const struct command_context *ctx, struct plan *plan)
 {
@@ -220,7 +285,7 @@ static int read_standbys(const struct command_context *ctx, struct plan *plan)
 static int run_init(struct command_context *ctx)
 {
     struct plan plan;
-    if (read_plan(ctx, &plan) != EXIT_DONE) {
+    if (read_plan(ctx, &plan) != EXIT_DONE || read_clients(ctx, &plan) != EXIT_DONE) {
         return EXIT_USAGE;
     }
     if (isatty(STDIN_FILENO)) {
@@ -275,6 +340,9 @@ const struct command init_commands[] = {
                 OPTION("--credentials FILE",
                        "a file like ~/.aws/credentials; each node gets its default profile"),
                 KEYGEN_NO_HYBRID_OPTION,
+                OPTION("--public-key NAME=FILE",
+                       "certify and bind this key from `strongroom cert create-key`, for root, "
+                       "officer, failover, or a user; repeatable"),
                 OPTION("--ca-cert FILE", "issue the certificates with this existing CA"),
                 OPTION("--ca-key FILE", "the private key of that CA, which is not copied")),
         policy_options, retention_options),

@@ -19,6 +19,7 @@
 #include "client/cli/cluster/init_files.h"
 #include "client/cli/encryption/certificate.h"
 #include "client/cli/encryption/keygen.h"
+#include "client/cli/encryption/public_key.h"
 #include "client/cli/util/newfile.h"
 #include "node/config/config.h"
 #include "storage/encryption/archive_key.h"
@@ -108,6 +109,40 @@ static bool certify(const char *stem, const char *name, const struct ca *ca,
            SR_OK;
 }
 
+static bool certify_clients(const struct plan *plan, const struct ca *ca, struct sr_err *err)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < plan->client_count; i++) {
+        const struct plan_client *client = &plan->clients[i];
+        const struct sr_certificate_request request = {
+            .kind = SR_CERTIFICATE_CLIENT,
+            .common_name = client->name,
+            .days = LEAF_DAYS,
+            .ca_certificate = ca->certificate,
+            .ca_key = ca->key,
+            .public_key = client->public_key[0] != 0 ? client->public_key : NULL};
+        const char *stem = SR_PATH("operator", client->name);
+        ok = sr_certificate_make(&request, join(stem, ".crt").text, join(stem, ".key").text, err) ==
+             SR_OK;
+    }
+    return ok;
+}
+
+/* Binds the administrators, and each client that has its own key. @ret borrows from @texts. */
+static int list_bindings(const struct plan *plan, char texts[CLIENTS_MAX][BINDING_CHARS],
+                         struct policy_list *ret, struct sr_err *err)
+{
+    for (size_t i = 0; i < plan->client_count; i++) {
+        const struct plan_client *client = &plan->clients[i];
+        if (i == CLIENT_ROOT || i == CLIENT_OFFICER || client->public_key[0] != 0) {
+            const struct path certificate = join(SR_PATH("operator", client->name), ".crt");
+            SR_TRY(public_key_binding(client->name, certificate.text, texts[i], err));
+            ret->items[ret->count++] = texts[i];
+        }
+    }
+    return SR_OK;
+}
+
 /* Prints a field of the backup target, unless @value is NULL. A JSON string is valid YAML. */
 static void print_field(FILE *out, const char *field, const char *value)
 {
@@ -144,7 +179,10 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
     /* The key itself is in the policy, so that the file is valid on any machine. */
     struct sr_recovery_public key;
     char key_text[SR_RECOVERY_TEXT_CHARS_MAX];
-    if (sr_recovery_public_read("operator/recovery.pub", &key, err) != SR_OK) {
+    char binding_texts[CLIENTS_MAX][BINDING_CHARS];
+    struct policy_list bindings = {0};
+    if (sr_recovery_public_read("operator/recovery.pub", &key, err) != SR_OK ||
+        list_bindings(plan, binding_texts, &bindings, err) != SR_OK) {
         return false;
     }
     sr_recovery_public_format(&key, key_text);
@@ -157,7 +195,7 @@ static bool write_policy(const struct plan *plan, struct sr_err *err)
           "apply`.\n",
           out);
     /* Without backups there are no recovery keys, but a recovery must still stop the old nodes. */
-    default_policy_print_access(plan->backup == NULL ? key_text : NULL, out);
+    default_policy_print_access(plan->backup == NULL ? key_text : NULL, &bindings, out);
     default_policy_print_records(&plan->policy, out);
     default_policy_print_users(&plan->policy, false, out);
     if (plan->backup != NULL) {
@@ -337,19 +375,13 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
               succeeded(chdir(plan->out), plan->out, err) &&
               succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
               (plan->ca_key != NULL || certify("operator/ca", "Strongroom CA", NULL, NULL, err)) &&
-              certify("operator/root", "root", &ca, NULL, err) &&
-              certify("operator/officer", "officer", &ca, NULL, err) &&
-              certify("operator/failover", "failover", &ca, NULL, err) &&
+              certify_clients(plan, &ca, err) &&
               certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
               certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
               keygen_recovery("operator/recovery.key", "operator/recovery.pub", plan->no_hybrid,
                               err) == SR_OK &&
               write_policy(plan, err) &&
               sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
-    for (size_t i = 0; ok && i < plan->policy.user_count; i++) {
-        const char *name = plan->policy.users[i].name;
-        ok = certify(SR_PATH("operator", name), name, &ca, NULL, err);
-    }
     for (size_t i = 0; ok && i < plan->count; i++) {
         ok = write_node(plan, &plan->nodes[i], &ca, err);
     }

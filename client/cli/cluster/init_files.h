@@ -5,6 +5,7 @@
 #ifndef SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
 #define SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -16,6 +17,16 @@
 #define STANDBYS_MAX    3
 #define JOIN_TOKEN_FILE "join.token"
 #define PAGE_PORT       "2382" /* of admin.loopback_listen */
+
+/* The first clients of a plan. The users of its policy follow them. */
+enum { CLIENT_ROOT, CLIENT_OFFICER, CLIENT_FAILOVER, BUILT_IN_CLIENTS };
+#define CLIENTS_MAX (BUILT_IN_CLIENTS + POLICY_USERS_MAX)
+
+/* A client that gets a certificate. */
+struct plan_client {
+    const char *name;
+    char public_key[PATH_MAX]; /* the absolute path of its holder's; empty: generate a key */
+};
 
 struct plan {
     const char *name, *out;
@@ -30,6 +41,8 @@ struct plan {
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
     const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
     struct default_policy policy;
+    struct plan_client clients[CLIENTS_MAX];
+    size_t client_count;
 };
 
 /* Creates the directory `out` of @plan, changes into it, and fills it. Removes it on failure. */

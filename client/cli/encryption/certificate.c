@@ -19,6 +19,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "client/cli/encryption/public_key.h"
 #include "client/cli/util/newfile.h"
 
 #define SERIAL_BYTES   16   /* RFC 5280: a positive number of at most 20 bytes */
@@ -200,6 +201,16 @@ static int write_pem(BIO *bio, const char *path, mode_t mode, struct sr_err *err
     return sr_newfile_write(path, mode, data, (size_t)size, err);
 }
 
+static int write_certificate(X509 *certificate, const char *path, struct sr_err *err)
+{
+    BIO *pem = BIO_new(BIO_s_mem());
+    int status = pem != NULL && PEM_write_bio_X509(pem, certificate) == 1
+                     ? write_pem(pem, path, 0644, err)
+                     : crypto_failed(err, "PEM");
+    BIO_free(pem);
+    return status;
+}
+
 /* Writes the key and then the certificate. Removes the key if the second step fails. */
 static int write_pair(BIO *certificate_pem, BIO *key_pem, const char *certificate_path,
                       const char *key_path, struct sr_err *err)
@@ -212,13 +223,15 @@ static int write_pair(BIO *certificate_pem, BIO *key_pem, const char *certificat
     return status;
 }
 
+/* If @certificate is NULL, its file gets the public key instead. */
 static int write_both(X509 *certificate, EVP_PKEY *key, const char *certificate_path,
                       const char *key_path, struct sr_err *err)
 {
     BIO *certificate_pem = BIO_new(BIO_s_mem());
     BIO *key_pem = BIO_new(BIO_s_secmem());
     bool done = certificate_pem != NULL && key_pem != NULL &&
-                PEM_write_bio_X509(certificate_pem, certificate) == 1 &&
+                (certificate != NULL ? PEM_write_bio_X509(certificate_pem, certificate)
+                                     : PEM_write_bio_PUBKEY(certificate_pem, key)) == 1 &&
                 PEM_write_bio_PKCS8PrivateKey(key_pem, key, NULL, NULL, 0, NULL, NULL) == 1;
     int status = done ? write_pair(certificate_pem, key_pem, certificate_path, key_path, err)
                       : crypto_failed(err, "PEM");
@@ -243,19 +256,40 @@ static int sign_certificate(const struct sr_certificate_request *request,
                : crypto_failed(err, "signature");
 }
 
-SR_DEFINE_AUTO_PTR(EVP_PKEY_free, EVP_PKEY *);
 SR_DEFINE_AUTO_PTR(X509_free, X509 *);
 
 static int sign_and_write(const struct sr_certificate_request *request, const struct issuer *issuer,
                           const char *certificate_path, const char *key_path, struct sr_err *err)
 {
-    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = EVP_EC_gen("P-256");
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = NULL;
+    if (request->public_key != NULL) {
+        SR_TRY(public_key_read(request->public_key, &key, err));
+    } else {
+        key = EVP_EC_gen("P-256");
+    }
     SR_AUTO_PTR(X509_free) X509 *certificate = X509_new();
     if (key == NULL || certificate == NULL) {
         return crypto_failed(err, "certificate");
     }
     SR_TRY(sign_certificate(request, issuer, certificate, key, err));
-    return write_both(certificate, key, certificate_path, key_path, err);
+    return request->public_key != NULL
+               ? write_certificate(certificate, certificate_path, err)
+               : write_both(certificate, key, certificate_path, key_path, err);
+}
+
+int sr_certificate_make_key(const char *public_path, const char *key_path, struct sr_err *err)
+{
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = EVP_EC_gen("P-256");
+    return key != NULL ? write_both(NULL, key, public_path, key_path, err)
+                       : crypto_failed(err, "key");
+}
+
+X509 *sr_certificate_read(const char *path)
+{
+    BIO *file = BIO_new_file(path, "r");
+    X509 *certificate = file == NULL ? NULL : PEM_read_bio_X509(file, NULL, NULL, NULL);
+    BIO_free(file);
+    return certificate;
 }
 
 int sr_certificate_make(const struct sr_certificate_request *request, const char *certificate_path,
@@ -286,10 +320,5 @@ int sr_certificate_copy_ca(const struct sr_certificate_request *request, const c
         return sr_err_set(err, SR_INVALID, "%s: expired, or not valid yet",
                           request->ca_certificate);
     }
-    BIO *pem = BIO_new(BIO_s_mem());
-    int status = pem != NULL && PEM_write_bio_X509(pem, issuer.certificate) == 1
-                     ? write_pem(pem, path, 0644, err)
-                     : crypto_failed(err, "PEM");
-    BIO_free(pem);
-    return status;
+    return write_certificate(issuer.certificate, path, err);
 }

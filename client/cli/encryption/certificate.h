@@ -31,13 +31,19 @@ struct sr_certificate_request {
     size_t address_count;
     const char *ca_certificate; /* paths; unused when creating a CA */
     const char *ca_key;
+    /* The path of a public key or a certificate, whose key is certified. NULL: create a key. */
+    const char *public_key;
 };
 
 /* Creates a key and its certificate as new PEM files with modes 0600 and 0644. On failure, neither
  * file remains. SR_EXISTS. SR_INVALID: an invalid address. SR_NOT_FOUND, SR_KEY: the CA's files.
- * SR_CRYPTO, SR_IO. */
+ * SR_CRYPTO, SR_IO. If @request has a public key, only the certificate is written. */
 int sr_certificate_make(const struct sr_certificate_request *request, const char *certificate_path,
                         const char *key_path, struct sr_err *err);
+/* Creates a key and its public part in the same way. */
+int sr_certificate_make_key(const char *public_path, const char *key_path, struct sr_err *err);
+/* Returns the first certificate in the PEM file @path, or NULL. The caller frees it. */
+X509 *sr_certificate_read(const char *path);
 
 struct issuer {
     X509 *certificate;
@@ -60,8 +66,10 @@ int sr_certificate_copy_ca(const struct sr_certificate_request *request, const c
 #define CRL_DAYS 365
 
 /* Rewrites the revocation list @path with the CA and validity of @request. Keeps its entries, and
- * adds the certificate in the file @revoked unless that is NULL. @ret_count receives the number of
- * entries. SR_INVALID: the list or certificate is from another CA. Other errors as above. */
+ * adds the certificate in the file @revoked unless that is NULL, with the earlier ones that `cert
+ * renew` has kept beside it, and those beside the list that have its key. @ret_count receives the
+ * number of entries. SR_INVALID: the list or certificate is from another CA. Other errors as above.
+ */
 int sr_revocation_write(const struct sr_certificate_request *request, const char *path,
                         const char *revoked, int *ret_count, struct sr_err *err);
 

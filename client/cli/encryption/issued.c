@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/file.h"
 
@@ -26,9 +27,7 @@
 
 static X509 *read_certificate(const char *path, struct sr_err *err)
 {
-    BIO *file = BIO_new_file(path, "r");
-    X509 *certificate = file == NULL ? NULL : PEM_read_bio_X509(file, NULL, NULL, NULL);
-    BIO_free(file);
+    X509 *certificate = sr_certificate_read(path);
     if (certificate == NULL) {
         sr_err_set(err, SR_INVALID, "%s: missing, unreadable, or not a certificate", path);
     }
@@ -81,6 +80,21 @@ static void read_names(X509 *certificate, struct issued *one)
     GENERAL_NAMES_free(names);
 }
 
+/* One that is unreadable, or from another CA, may still work too. */
+static bool has_valid_predecessor(const struct issued *one, X509_CRL *list)
+{
+    SR_AUTO(globfree) glob_t found = {0};
+    bool is_valid = false;
+    issued_glob(one->path, ISSUED_EARLIER, &found);
+    for (size_t i = 0; !is_valid && i < found.gl_pathc; i++) {
+        X509 *earlier = sr_certificate_read(found.gl_pathv[i]);
+        is_valid = earlier == NULL || (X509_CRL_get0_by_cert(list, NULL, earlier) == 0 &&
+                                       X509_cmp_current_time(X509_get0_notAfter(earlier)) > 0);
+        X509_free(earlier);
+    }
+    return is_valid;
+}
+
 /* An unreadable list is an error, because a renewal would otherwise revive a revoked identity. */
 static int read_revocation(X509 *certificate, struct issued *one, struct sr_err *err)
 {
@@ -95,6 +109,7 @@ static int read_revocation(X509 *certificate, struct issued *one, struct sr_err 
         return sr_err_set(err, SR_INVALID, "%s: unreadable, or not a revocation list", path);
     }
     one->is_revoked = X509_CRL_get0_by_cert(list, NULL, certificate) != 0;
+    one->has_valid_predecessor = one->is_revoked && has_valid_predecessor(one, list);
     X509_CRL_free(list);
     return SR_OK;
 }
@@ -134,18 +149,17 @@ static const struct place {
     {"/*/tls/node.crt", "/operator", true, false},
 };
 
-static void find_files(const char *dir, const struct place *place, glob_t *ret)
+void issued_glob(const char *prefix, const char *pattern, glob_t *ret)
 {
-    char pattern[PATH_MAX];
-    size_t size = 0;
-    for (const char *at = dir; *at != 0; at++) {
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    for (const char *at = prefix; *at != 0; at++) {
         if (strchr("*?[\\", *at) != NULL) {
-            pattern[size++] = '\\';
+            sr_buf_append_u8(&text, '\\');
         }
-        pattern[size++] = *at;
+        sr_buf_append_u8(&text, (uint8_t)*at);
     }
-    snprintf(pattern + size, sizeof(pattern) - size, "%s", place->pattern);
-    (void)glob(pattern, 0, NULL, ret);
+    sr_buf_append(&text, pattern, strlen(pattern) + 1);
+    (void)glob((const char *)text.data, 0, NULL, ret);
 }
 
 /* The directory of a removed or unfinished node has a dot in its name, unlike a member. */
@@ -165,7 +179,7 @@ int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct 
     int status = SR_OK;
     for (size_t k = 0; status == SR_OK && k < sizeof(places) / sizeof(places[0]); k++) {
         glob_t found = {0};
-        find_files(dir, &places[k], &found);
+        issued_glob(dir, places[k].pattern, &found);
         if (*ret_count + found.gl_pathc > ISSUED_MAX) {
             status = sr_err_set(err, SR_INVALID, "%s: more than %d certificates", dir, ISSUED_MAX);
         } else {
@@ -203,6 +217,8 @@ static void prepare(const struct issued *one, const char *ca_key, struct renewal
                                                .common_name = one->name,
                                                .ca_certificate = ret->ca_certificate,
                                                .ca_key = ca_key != NULL ? ca_key : ret->ca_key};
+    /* The policy may bind a client's key, and only its holder should ever have it. */
+    request->public_key = one->kind == SR_CERTIFICATE_CLIENT ? one->path : NULL;
     for (; request->dns_count < one->dns_count; request->dns_count++) {
         request->dns_names[request->dns_count] = one->dns_names[request->dns_count];
     }
@@ -221,6 +237,12 @@ int issued_check(const struct issued *one, const char *ca_key, struct sr_err *er
                           one->kind == SR_CERTIFICATE_CA
                               ? "a CA is replaced instead; see docs/operations/change-ca.md"
                               : "has names that this command cannot issue");
+    }
+    if (one->is_revoked && renewal.request.public_key != NULL) {
+        return sr_err_set(
+            err, SR_INVALID,
+            "%s: revoked, and a renewal would keep its key; see docs/operations/revoke.md",
+            one->path);
     }
     if (access(renewal.request.ca_key, R_OK) != 0) {
         return sr_err_errno(err, SR_INVALID, errno, "the CA's key %s", renewal.request.ca_key);
@@ -264,7 +286,8 @@ int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct s
     (void)unlink(new_certificate);
     SR_TRY(sr_certificate_make(&renewal.request, new_certificate, new_key, err));
     SR_TRY(keep_old(one->path, err));
-    if (rename(new_key, key) != 0 || rename(new_certificate, one->path) != 0) {
+    if ((renewal.request.public_key == NULL && rename(new_key, key) != 0) ||
+        rename(new_certificate, one->path) != 0) {
         return sr_err_errno(err, SR_IO, errno, "replace %s", one->path);
     }
     one->expires_s = (int64_t)(sr_clock_wall_ms() / 1000) + (int64_t)days * 86400;

@@ -32,11 +32,12 @@ static int64_t days_left(const struct issued *one)
 
 static const char *state_of(const struct issued *one)
 {
-    return one->is_revoked      ? "revoked"
-           : one->is_foreign    ? "other CA"
-           : days_left(one) < 0 ? "expired"
-           : one->is_due        ? "due"
-                                : "valid";
+    return one->has_valid_predecessor ? "partly revoked"
+           : one->is_revoked          ? "revoked"
+           : one->is_foreign          ? "other CA"
+           : days_left(one) < 0       ? "expired"
+           : one->is_due              ? "due"
+                                      : "valid";
 }
 
 static void print_list(const struct inventory *inventory)
@@ -137,10 +138,11 @@ static int write_script(const struct inventory *inventory, struct sr_err *err)
     if (has_nodes) {
         SR_TRY(sr_file_replace(path, script.data, script.size, err));
     }
-    output_result(has_nodes ? json_pack("{ss}", "script", path) : NULL,
-                  "# Give each new certificate and key to its holder.\n%s%s%s",
-                  has_nodes ? "# For the nodes, run:\nsh " : "", has_nodes ? path : "",
-                  has_nodes ? "\n" : "");
+    output_result(
+        has_nodes ? json_pack("{ss}", "script", path) : NULL,
+        "# Give each new client certificate to its holder, whose key stays the same.\n%s%s%s",
+        has_nodes ? "# For the nodes, run:\nsh " : "", has_nodes ? path : "",
+        has_nodes ? "\n" : "");
     return SR_OK;
 }
 
@@ -197,7 +199,10 @@ static int renew_selection(struct command_context *ctx, struct inventory *invent
                            "docs/operations/change-ca.md",
                            one->path, days_left(one));
         } else if (one->kind != SR_CERTIFICATE_CA && ctx->arg_count == 0) {
-            output_warning("skipped %s (%s); name it to renew it", one->path, state_of(one));
+            output_warning("skipped %s (%s); %s", one->path, state_of(one),
+                           one->is_revoked && one->kind == SR_CERTIFICATE_CLIENT
+                               ? "its holder needs a new key"
+                               : "name it to renew it");
         }
     }
     return write_script(inventory, &ctx->err);
@@ -244,11 +249,15 @@ static const struct command_option dir_options[] = {
     {0}};
 
 const struct command renew_commands[] = {
-    COMMAND("cert list", "", run_list, "list the certificates in a directory, with their expiry",
-            "", dir_options),
-    COMMAND("cert renew", "[NAME]...", run_renew, "reissue certificates with new keys",
-            "Replaces the named certificates and their keys, or all but those that are revoked or "
-            "from another CA. Each keeps its names. The old certificate stays valid, and is kept "
+    COMMAND(
+        "cert list", "", run_list, "list the certificates in a directory, with their expiry",
+        "It reads only files, so it does not show what `strongroom identity revoke` has revoked. A "
+        "certificate is partly revoked if one from before its renewal is still valid.",
+        dir_options),
+    COMMAND("cert renew", "[NAME]...", run_renew, "reissue certificates before they expire",
+            "Replaces the named certificates, or all but those that are revoked or "
+            "from another CA. Each keeps its names. A node gets a new key, and a client keeps its "
+            "own, which need not be in DIR. The old certificate stays valid, and is kept "
             "as FILE.1, FILE.2, and so on. Writes DIR/" SCRIPT ", which installs the certificates "
             "of the nodes through SSH. Needs no running cluster.",
             dir_options,

@@ -4,15 +4,19 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/file.h"
 #include "client/cli/encryption/certificate.h"
+#include "client/cli/encryption/issued.h"
+#include "client/cli/util/output.h"
 
 /* Copies the entries and the number of the list at @path, if it exists. */
 static int copy_entries(X509_CRL *list, const struct issuer *issuer, const char *path,
@@ -43,24 +47,59 @@ static int copy_entries(X509_CRL *list, const struct issuer *issuer, const char 
                                 path);
 }
 
-static int add_entry(X509_CRL *list, const struct issuer *issuer, const char *path,
-                     struct sr_err *err)
+static bool is_issued_by(const struct issuer *issuer, X509 *certificate)
 {
-    BIO *file = BIO_new_file(path, "r");
-    if (file == NULL) {
+    return certificate != NULL && X509_verify(certificate, issuer->key) == 1 &&
+           X509_cmp(certificate, issuer->certificate) != 0;
+}
+
+/* Returns whether @list lacked @certificate. */
+static bool add_entry(X509_CRL *list, X509 *certificate)
+{
+    if (X509_CRL_get0_by_cert(list, NULL, certificate) != 0) {
+        return false;
+    }
+    X509_REVOKED *entry = X509_REVOKED_new();
+    ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
+    sr_check(entry != NULL && X509_REVOKED_set_revocationDate(entry, now) == 1);
+    sr_check(X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate)) == 1);
+    sr_check(X509_CRL_add0_revoked(list, entry) == 1);
+    ASN1_TIME_free(now);
+    return true;
+}
+
+/* Adds the certificates that issued_glob finds, if they have @key or that is NULL. */
+static void add_related(X509_CRL *list, const struct issuer *issuer, const char *prefix,
+                        const char *pattern, const EVP_PKEY *key)
+{
+    SR_AUTO(globfree) glob_t found = {0};
+    issued_glob(prefix, pattern, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        X509 *other = sr_certificate_read(found.gl_pathv[i]);
+        if (is_issued_by(issuer, other) &&
+            (key == NULL || EVP_PKEY_eq(key, X509_get0_pubkey(other)) == 1) &&
+            add_entry(list, other)) {
+            output_warning("also revoking %s, which %s", found.gl_pathv[i],
+                           key == NULL ? "is from before a renewal" : "has the same key");
+        }
+        X509_free(other);
+    }
+}
+
+/* A lost machine can have any earlier certificate, and its key works with later ones too. */
+static int add_entries(X509_CRL *list, const struct issuer *issuer, const char *list_path,
+                       const char *path, struct sr_err *err)
+{
+    if (access(path, R_OK) != 0) {
         return sr_err_errno(err, SR_NOT_FOUND, errno, "%s", path);
     }
-    X509 *certificate = PEM_read_bio_X509(file, NULL, NULL, NULL);
-    BIO_free(file);
-    bool is_ours = certificate != NULL && X509_verify(certificate, issuer->key) == 1 &&
-                   X509_cmp(certificate, issuer->certificate) != 0;
-    if (is_ours && X509_CRL_get0_by_cert(list, NULL, certificate) == 0) {
-        X509_REVOKED *entry = X509_REVOKED_new();
-        ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
-        sr_check(entry != NULL && X509_REVOKED_set_revocationDate(entry, now) == 1);
-        sr_check(X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate)) == 1);
-        sr_check(X509_CRL_add0_revoked(list, entry) == 1);
-        ASN1_TIME_free(now);
+    X509 *certificate = sr_certificate_read(path);
+    bool is_ours = is_issued_by(issuer, certificate);
+    if (is_ours) {
+        SR_AUTO_PTR(sr_free) char *directory = sr_strdup(list_path);
+        (void)add_entry(list, certificate);
+        add_related(list, issuer, path, ISSUED_EARLIER, NULL);
+        add_related(list, issuer, dirname(directory), "/*.crt*", X509_get0_pubkey(certificate));
     }
     X509_free(certificate);
     return is_ours
@@ -118,7 +157,7 @@ int sr_revocation_write(const struct sr_certificate_request *request, const char
     sr_check(X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer.certificate)) == 1);
     SR_TRY(copy_entries(list, &issuer, path, &number, err));
     if (revoked != NULL) {
-        SR_TRY(add_entry(list, &issuer, revoked, err));
+        SR_TRY(add_entries(list, &issuer, path, revoked, err));
     }
     int count = sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list));
     *ret_count = count < 0 ? 0 : count;

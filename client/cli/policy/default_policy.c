@@ -148,9 +148,13 @@ static void print_storage(const struct default_policy *policy, FILE *out)
     }
 }
 
-void default_policy_print_access(const char *takeover_key, FILE *out)
+void default_policy_print_access(const char *takeover_key, const struct policy_list *bindings,
+                                 FILE *out)
 {
     fputs("cluster:\n  administrators: [root, officer]\n", out);
+    for (size_t i = 0; i < bindings->count; i++) {
+        fprintf(out, "%s    - %s\n", i == 0 ? "  public_keys:\n" : "", bindings->items[i]);
+    }
     if (takeover_key != NULL) {
         fprintf(out, "  takeover_keys:\n    - %s\n", takeover_key);
     }
@@ -216,7 +220,7 @@ static int generate(struct command_context *ctx)
     if (default_policy_parse(ctx, true, &policy) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    default_policy_print_access(NULL, stdout);
+    default_policy_print_access(NULL, &(struct policy_list){0}, stdout);
     default_policy_print_records(&policy, stdout);
     default_policy_print_users(&policy, false, stdout);
     return EXIT_DONE;
@@ -224,7 +228,8 @@ static int generate(struct command_context *ctx)
 
 const struct command default_policy_commands[] = {
     COMMAND("policy generate", "", generate, "print the policy for a new cluster",
-            "Prints the policy that `strongroom cluster init` writes, without the section backup, "
+            "Prints the policy that `strongroom cluster init` writes, without keys and the section "
+            "backup, "
             "as a file for cluster.initial_policy. Use it if you set up a cluster in another way. "
             "It needs no cluster.",
             policy_options, retention_options),

@@ -50,8 +50,9 @@ int default_policy_parse(const struct command_context *ctx, bool audit,
                          struct default_policy *policy);
 /* Prints the sections `cluster` and `auth` as YAML: two administrators, authentication, and rules
  * for passwords. Only `dev` goes without them. @takeover_key is the text of a public key, or NULL
- * to leave takeovers to the recovery keys. */
-void default_policy_print_access(const char *takeover_key, FILE *out);
+ * to leave takeovers to the recovery keys. @bindings are the entries of cluster.public_keys. */
+void default_policy_print_access(const char *takeover_key, const struct policy_list *bindings,
+                                 FILE *out);
 /* Prints the sections `client`, `audit`, `erasure`, and `storage` as YAML. */
 void default_policy_print_records(const struct default_policy *policy, FILE *out);
 /* Prints the section `access` as YAML, unless there are no users. With @root_reads_all, the user

@@ -115,6 +115,12 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
     case SR_ACTION_KIND(CREATE_INDEX):
         access_print_index(action->create_index, true, changes_of(object));
         break;
+    case SR_ACTION_KIND(REINSTATE):
+        print_named(object, "identity", sr_binary_from(sr_bytes_of(action->reinstate->name)),
+                    action->reinstate->reason);
+        output_result(
+            NULL, "+ its password, and all of its certificates that cluster.public_keys allows\n");
+        break;
     case SR_ACTION_KIND(DISCARD):
         print_discard(object, action->discard);
         break;

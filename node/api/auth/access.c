@@ -108,13 +108,27 @@ static const char *user_of_token(struct sr_api *api, const char *token)
     return session->record->user;
 }
 
+/* Returns why the certificate of @call does not count as the identity that it names. */
+static enum sr_api_error check_certificate(const struct sr_api *api, const struct sr_call *call)
+{
+    return sr_policy_cache_revokes(&api->policy, call->revocation_id)
+               ? SR_API_CERTIFICATE_REVOKED
+               : sr_identity_check(&api->policy.identities, call->actor, call->key_fingerprint);
+}
+
+static bool is_revoked_administrator(const struct sr_api *api, const struct sr_call *call)
+{
+    return check_certificate(api, call) == SR_API_ADMINISTRATOR_REVOKED;
+}
+
 enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
                                Strongroom__Caller *ret)
 {
     const struct sr_access *access = api_access(api);
     strongroom__caller__init(ret);
-    if (sr_policy_cache_revokes(&api->policy, call->revocation_id)) {
-        return SR_API_CERTIFICATE_REVOKED; /* its connection is about to be closed */
+    enum sr_api_error error = check_certificate(api, call);
+    if (error != SR_API_NONE) {
+        return error; /* its connection is about to be closed */
     }
     if (!sr_access_auth_state(access)->enabled) {
         return api_awaits_authentication(api) ? SR_API_AUTH_PENDING : SR_API_NONE;
@@ -124,6 +138,9 @@ enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
     const Strongroom__User *user = name == NULL ? NULL : sr_access_user(access, name);
     if (user == NULL) {
         return has_token ? SR_API_INVALID_TOKEN : SR_API_USER_EMPTY;
+    }
+    if (has_token && sr_identity_check(&api->policy.identities, name, NULL) != SR_API_NONE) {
+        return SR_API_IDENTITY_REVOKED;
     }
     ret->user = user->name;
     ret->password_revision = has_token ? user->password_revision : 0;
@@ -296,7 +313,7 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
 {
     (void)api_identify(api, call, ret); /* apply rejects an empty caller if necessary */
-    ret->administrator = api_is_listed_admin(api, call);
+    ret->administrator = api_is_listed_admin(api, call) || is_revoked_administrator(api, call);
 }
 
 /* ---- Pipeline hooks ---- */
@@ -304,7 +321,7 @@ void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom_
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
 {
     return sr_policy_lists_administrator(api_policy(api), call->actor) &&
-           !sr_policy_cache_revokes(&api->policy, call->revocation_id);
+           check_certificate(api, call) == SR_API_NONE;
 }
 
 static bool is_administrator(struct sr_api *api, const struct sr_call *call)
@@ -409,7 +426,8 @@ static bool needs_current_users(const struct sr_api *api, const struct sr_call *
 bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                         unsigned flags)
 {
-    if ((flags & OPEN) != 0) {
+    if ((flags & OPEN) != 0 ||
+        ((flags & FOR_REVOKED) != 0 && is_revoked_administrator(api, call))) {
         return true;
     }
     if ((flags & DIAGNOSTIC) == 0 && api_is_joining(api)) {
@@ -443,7 +461,17 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
 bool api_authenticate_call(struct sr_api *api, struct sr_call *call, unsigned flags)
 {
     api_access_refresh(api);
-    enum sr_api_error error = api_admit_anonymous(api, call);
+    /* This also covers the methods that check the certificate's name themselves. */
+    enum sr_api_error error = check_certificate(api, call);
+    if (error == SR_API_KEY_NOT_BOUND) {
+        call->on_fail = NULL; /* an audit entry would name a person who has not made this call */
+    }
+    if (error != SR_API_NONE &&
+        (error != SR_API_ADMINISTRATOR_REVOKED || (flags & FOR_REVOKED) == 0)) {
+        sr_call_fail_api(call, error);
+        return false;
+    }
+    error = api_admit_anonymous(api, call);
     if (error == SR_API_NONE || (flags & LOGIN) != 0) {
         return true;
     }

@@ -20,7 +20,7 @@ static enum sr_identity_kind kind_of(const struct sr_api *api, const char *name)
 {
     const Strongroom__AuthState *state = sr_access_auth_state(api_access(api));
     const Strongroom__User *user = state->enabled ? sr_access_user(api_access(api), name) : NULL;
-    if (api_is_listed_admin(api, &(struct sr_call){.actor = name}) ||
+    if (sr_policy_lists_administrator(api_policy(api), name) ||
         (user != NULL && sr_access_is_root(api_access(api), name))) {
         return SR_IDENTITY_ADMINISTRATOR;
     }

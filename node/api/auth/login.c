@@ -272,10 +272,11 @@ static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRe
     return true;
 }
 
-/* NULL: the user does not exist, or is locked out. */
+/* NULL: the user does not exist, is revoked, or is locked out. */
 static const Strongroom__User *unlocked_user(struct sr_api *api, const char *name)
 {
-    return sr_access_is_locked(api_access(api), &api_policy(api)->auth, name, sr_clock_wall_ms())
+    return sr_access_is_locked(api_access(api), &api_policy(api)->auth, name, sr_clock_wall_ms()) ||
+                   sr_identity_check(&api->policy.identities, name, NULL) != SR_API_NONE
                ? NULL
                : sr_access_user(api_access(api), name);
 }

@@ -57,6 +57,7 @@ enum api_method_flags {
     ERASES = 1 << 16,         /* likewise, the right to erase the subject in the request */
     PRIVACY = 1 << 24,        /* likewise, the role SR_ROLE_PRIVACY_OFFICER */
     DIAGNOSTIC = 1 << 21,     /* reports only status, so the permissions may be of any age */
+    FOR_REVOKED = 1 << 29,    /* also for a revoked administrator; apply limits what that can do */
     /* Auditing of methods that propose no command. Apply audits the others. */
     AUDITED = 1 << 13,       /* runs after its audit event is committed */
     AUDITED_ASYNC = 1 << 14, /* does not wait for the event, so it works without a quorum */

@@ -77,9 +77,9 @@ struct sr_api_env {
     int (*failover)(void *arg, const struct sr_failover_call *call,
                     const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
     /* Appends the packed FailoverReadResponse for @run_id, without its header, to @out. Blocks too.
-     * @revocation_id is the caller's. Fails with SR_AGAIN, or as the store. */
-    int (*read_backups)(void *arg, uint64_t run_id, uint64_t revocation_id, struct sr_buf *out,
-                        struct sr_err *err);
+     * @actor and @revocation_id are the caller's. Fails with SR_AGAIN, or as the store. */
+    int (*read_backups)(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
+                        struct sr_buf *out, struct sr_err *err);
     /* The only mutable field: a reload appends a new environment, and each loop switches to it. */
     _Atomic(struct sr_api_env *) next;
     void *arg;

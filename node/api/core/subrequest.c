@@ -65,6 +65,10 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     subrequest->has_client = true;
     subrequest->actor = sr_strdup(call->actor);
     subrequest->revocation_id = call->revocation_id;
+    subrequest->has_key = call->key_fingerprint != NULL;
+    if (subrequest->has_key) {
+        memcpy(subrequest->key_fingerprint, call->key_fingerprint, SR_KEY_FINGERPRINT_BYTES);
+    }
     sr_buf_append(&subrequest->client, call->client.data, call->client.size);
     sr_buf_append(&subrequest->attribution, call->attribution.data, call->attribution.size);
     call->on_fail = NULL; /* the subrequests are audited instead */
@@ -225,6 +229,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
         .message = {subrequest->request.data, subrequest->request.size},
         .actor = subrequest->actor,
         .revocation_id = subrequest->revocation_id,
+        .key_fingerprint = subrequest->has_key ? subrequest->key_fingerprint : NULL,
         .client = {subrequest->client.data, subrequest->client.size},
         .attribution = {subrequest->attribution.data, subrequest->attribution.size},
         .token = subrequest->token,

@@ -11,6 +11,7 @@
 #define SR_NODE_API_CORE_SUBREQUEST_H
 
 #include "node/api/core/core.h"
+#include "proto/identity.h"
 
 struct api_subrequest;
 typedef void api_subrequest_step(struct api_subrequest *subrequest);
@@ -36,6 +37,8 @@ struct api_subrequest {
     char *actor;
     struct sr_buf client;
     uint64_t revocation_id;
+    bool has_key;
+    uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
     struct sr_buf attribution;
     char *token; /* a secret */
 

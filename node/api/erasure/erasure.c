@@ -16,6 +16,7 @@
 #include "node/api/backup/backup.h"
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
+#include "proto/author.h"
 #include "proto/command.h"
 #include "proto/message.h"
 #include "proto/subject.h"
@@ -108,10 +109,9 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     erase.reason = request->reason;
     erase.random = (ProtobufCBinaryData){sizeof(random), random};
     Strongroom__Caller caller;
-    (void)api_identify(api, call, &caller);
-    char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
-    (void)snprintf(user, sizeof(user), SR_REQUESTER_USER_PREFIX "%s", caller.user);
-    erase.requester = call->actor[0] != 0 ? sr_unconst(call->actor) : user;
+    api_fill_caller(api, call, &caller);
+    char author[SR_AUTHOR_CHARS];
+    erase.requester = sr_author_of(call->actor, &caller, author);
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         erase.unchanged_since = request->unchanged_since;
         erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;

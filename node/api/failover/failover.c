@@ -140,6 +140,7 @@ struct read_worker {
     struct api_worker worker;
     const struct sr_api_env *env;
     uint64_t run_id;
+    char actor[SR_ACTOR_BYTES_MAX + 1];
     uint64_t revocation_id;
     struct sr_buf response; /* packed; this and the next are valid once the thread has exited */
     struct sr_err err;
@@ -149,8 +150,8 @@ static void run_read(struct api_worker *worker)
 {
     struct read_worker *task = sr_container(worker, struct read_worker, worker);
     struct sr_err err = {0};
-    if (task->env->read_backups(task->env->arg, task->run_id, task->revocation_id, &task->response,
-                                &err) != SR_OK) {
+    if (task->env->read_backups(task->env->arg, task->run_id, task->actor, task->revocation_id,
+                                &task->response, &err) != SR_OK) {
         task->err = err;
     }
 }
@@ -194,6 +195,7 @@ static void handle_read_backups(struct sr_api *api, struct sr_call *call, Protob
     struct read_worker *task = sr_zalloc(sizeof(*task));
     task->env = api->env;
     task->run_id = ((const Strongroom__V1__FailoverReadRequest *)message)->run_id;
+    (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
     task->revocation_id = call->revocation_id;
     if (!api_worker_start(api, &task->worker, call, &kind)) {
         free_read(&task->worker);

@@ -83,7 +83,7 @@ static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessa
         sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
         return;
     }
-    if (!can_seal(api, call) || sr_policy_cache_revokes(&api->policy, call->revocation_id)) {
+    if (!can_seal(api, call)) {
         sr_call_fail(call, SR_GRPC_PERMISSION_DENIED,
                      "strongroom: only the certificates in cluster.sealers may seal, or without "
                      "that list those in cluster.administrators");

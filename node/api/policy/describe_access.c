@@ -176,6 +176,22 @@ static void list_privileges(struct privileges *privileges)
     }
 }
 
+/* Adds the revoked names of @rules to @list, or the bound ones. Returns their number. */
+static size_t list_identities(const struct sr_identity_rules *rules, bool wants_revoked,
+                              struct sr_buf *list)
+{
+    const char *previous = "";
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct sr_identity_rule *rule = &rules->list[i];
+        if ((rule->revocation != SR_API_NONE) == wants_revoked &&
+            strcmp(rule->name, previous) != 0) {
+            add_text(list, rule->name);
+            previous = rule->name;
+        }
+    }
+    return list->size / sizeof(char *);
+}
+
 void api_describe_access(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
@@ -200,6 +216,13 @@ void api_describe_access(struct sr_api *api, struct sr_call *call, ProtobufCMess
     list_privileges(&privileges);
     response.privileges = privileges.pointers;
     response.n_privileges = privileges.count;
+
+    SR_AUTO(sr_buf_close) struct sr_buf bound = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf revoked = {0};
+    response.n_pinned_identities = list_identities(&api->policy.identities, false, &bound);
+    response.pinned_identities = (void *)bound.data;
+    response.n_revoked_identities = list_identities(&api->policy.identities, true, &revoked);
+    response.revoked_identities = (void *)revoked.data;
 
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
     response.emergencies = state->emergencies;

@@ -133,6 +133,21 @@ static void handle_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMes
     decide(api, call, SR_POLICY_CHANGE(CANCEL, cancel, request), request->reason);
 }
 
+static void handle_revoke_identity(struct sr_api *api, struct sr_call *call,
+                                   ProtobufCMessage *message)
+{
+    Strongroom__V1__IdentityRequest *request = (Strongroom__V1__IdentityRequest *)message;
+    api_policy_propose(api, call, SR_POLICY_CHANGE(REVOKE_IDENTITY, revoke_identity, request));
+}
+
+static void handle_reinstate_identity(struct sr_api *api, struct sr_call *call,
+                                      ProtobufCMessage *message)
+{
+    Strongroom__V1__IdentityRequest *request = (Strongroom__V1__IdentityRequest *)message;
+    api_policy_propose(api, call,
+                       SR_POLICY_CHANGE(REINSTATE_IDENTITY, reinstate_identity, request));
+}
+
 static void handle_open_emergency(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
@@ -213,6 +228,10 @@ static const struct api_method methods[] = {
      handle_confirm, .flags = ADMIN_ONLY | PRIVACY, .audit_name = "pending.confirm"},
     {"/strongroom.v1.Policy/Cancel", &strongroom__v1__pending_action_request__descriptor,
      handle_cancel, .flags = ADMIN_ONLY | PRIVACY, .audit_name = "pending.cancel"},
+    {"/strongroom.v1.Policy/RevokeIdentity", &strongroom__v1__identity_request__descriptor,
+     handle_revoke_identity, .flags = ADMIN_ONLY | FOR_REVOKED},
+    {"/strongroom.v1.Policy/ReinstateIdentity", &strongroom__v1__identity_request__descriptor,
+     handle_reinstate_identity, .flags = ADMIN_ONLY | FOR_REVOKED},
     {"/strongroom.v1.Policy/DescribeAccess", &strongroom__v1__describe_access_request__descriptor,
      api_describe_access, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Policy/OpenEmergencyAccess",

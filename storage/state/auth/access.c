@@ -112,7 +112,8 @@ static void load_policy(struct sr_access *access, struct sr_system_record *polic
         sr_protected_keys_new(policy_of(access), erasure != NULL ? erasure->message : NULL);
     if (access->protected_keys != NULL && sr_protected_keys_equal(keys, access->protected_keys)) {
         sr_protected_keys_free(keys);
-        access->updates += had_emergencies; /* one may have been closed */
+        /* An emergency access may have been closed, or an identity revoked. */
+        access->updates += had_emergencies || policy_of(access)->n_revoked_identities > 0;
         return;
     }
     clear_ranges(access); /* those of root's users point into the old keys */

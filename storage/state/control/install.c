@@ -237,6 +237,9 @@ static void describe_value(const Strongroom__ControlValue *value,
     case SR_CONTROL_KIND(PENDING):
         sr_audit_detail(description, "action", "%" PRIu64, value->pending->id);
         break;
+    case SR_CONTROL_KIND(REVOKED_IDENTITY):
+        sr_audit_detail_text(description, "name", value->revoked_identity->name);
+        break;
     case SR_CONTROL_KIND(INDEX):
         sr_audit_detail_text(description, "name", value->index->name);
         break;
@@ -348,6 +351,10 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
     SR_TRY(store_rows(
         install, newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(PENDING)),
         err));
+    SR_TRY(store_rows(
+        install,
+        newer_rows(install, SR_CONTROL_KIND(REVOKED_IDENTITY), SR_CONTROL_KIND(REVOKED_IDENTITY)),
+        err));
     SR_TRY(sr_control_ensure_root(install, err));
     return sr_control_install_flush(install, err);
 }
@@ -358,7 +365,10 @@ static struct sr_control_installed count_rows(const struct sr_control_install *i
         .users = newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(RULE)).count,
         .holds = newer_rows(install, SR_CONTROL_KIND(HOLD), SR_CONTROL_KIND(HOLD)).count,
         .revocations =
-            newer_rows(install, SR_CONTROL_KIND(REVOCATION), SR_CONTROL_KIND(REVOCATION)).count,
+            newer_rows(install, SR_CONTROL_KIND(REVOCATION), SR_CONTROL_KIND(REVOCATION)).count +
+            newer_rows(install, SR_CONTROL_KIND(REVOKED_IDENTITY),
+                       SR_CONTROL_KIND(REVOKED_IDENTITY))
+                .count,
         .erasures = newer_rows(install, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(ERASURE)).count,
         .held_erasures = install->held_erasures,
         .conflicting_erasures = install->conflicting_erasures,

@@ -177,6 +177,33 @@ static int install_revocations(struct sr_control_install *install, struct sr_err
     return status;
 }
 
+/* Here a tombstone is a reinstatement. SR_REVOKED_IDENTITIES_MAX does not apply, because a takeover
+ * must not drop a revocation. */
+static int install_revoked_identities(struct sr_control_install *install, struct sr_err *err)
+{
+    const Strongroom__ControlValue__KindCase kind = SR_CONTROL_KIND(REVOKED_IDENTITY);
+    if (newer_of(install, kind).count == 0) {
+        return SR_OK;
+    }
+    struct sr_control_rows rows = sr_control_rows_of(&install->merged, kind, kind);
+    SR_AUTO_PTR(sr_free)
+    Strongroom__V1__RevokedIdentity **list =
+        sr_calloc(rows.count, sizeof(Strongroom__V1__RevokedIdentity *));
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState next = *old;
+    next.revoked_identities = list;
+    next.n_revoked_identities = 0;
+    for (size_t i = 0; i < rows.count; i++) {
+        Strongroom__ControlValue *value = NULL;
+        if (rows.list[i].value.size > 0) {
+            SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
+            list[next.n_revoked_identities++] = value->revoked_identity;
+        }
+    }
+    return sr_policy_state_install(install->store, next, err);
+}
+
 /* ---- Pending actions ---- */
 
 /* Whether what @action would change is still as it was when the action was requested. */
@@ -191,6 +218,9 @@ static bool still_applies(const struct sr_control_install *install,
     case SR_ACTION_KIND(RELEASE_HOLD):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(HOLD),
                                      sr_bytes_from(action->release_hold->subject));
+    case SR_ACTION_KIND(REINSTATE):
+        return sr_control_has_parent(rows, row, SR_CONTROL_KIND(REVOKED_IDENTITY),
+                                     sr_bytes_of(action->reinstate->name));
     case SR_ACTION_KIND(DROP_INDEX):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(INDEX),
                                      sr_bytes_of(action->drop_index));
@@ -269,6 +299,7 @@ int sr_control_install_policy(struct sr_control_install *install, struct sr_err 
                                    err));
     SR_TRY(install_holds(install, err));
     SR_TRY(install_revocations(install, err));
+    SR_TRY(install_revoked_identities(install, err));
     return sr_control_install_omit(install, install_actions(install, err), "pending actions",
                                    no_subject, err);
 }

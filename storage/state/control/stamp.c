@@ -4,6 +4,7 @@
  */
 #include "storage/state/control/stamp.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -11,6 +12,13 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/control/values.h"
+
+void sr_control_set_author(struct sr_store *store, const char *author)
+{
+    struct sr_apply_context *context = store->apply_context;
+    (void)snprintf(context->author_text, sizeof(context->author_text), "%s", author);
+    context->author = context->author_text;
+}
 
 /* The generation comes from the replicated membership, so all members compute the same stamp. */
 static void put_row(struct sr_store *store, struct sr_control_row row)

@@ -38,4 +38,7 @@ void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJEC
 void sr_control_stamp_purge(struct sr_store *store, struct sr_bytes key,
                             const Strongroom__V1__PurgeScope *scope);
 
+/* Makes a copy of @author the author of the rows that the current command changes from now on. */
+void sr_control_set_author(struct sr_store *store, const char *author);
+
 #endif

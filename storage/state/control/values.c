@@ -107,6 +107,9 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
     case SR_CONTROL_KIND(HOLD):
         sr_buf_append(name, value->hold->subject.data, value->hold->subject.len);
         return true;
+    case SR_CONTROL_KIND(REVOKED_IDENTITY):
+        sr_buf_append_text(name, value->revoked_identity->name);
+        return true;
     case SR_CONTROL_KIND(REVOCATION):
         sr_buf_append_u64(name, value->revocation);
         return true;
@@ -431,6 +434,13 @@ static void list_revocations(const Strongroom__V1__PolicyState *state, size_t fi
     }
 }
 
+static void list_revoked_identity(const void *state, void *message, struct sr_buf *out)
+{
+    (void)state;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(REVOKED_IDENTITY, revoked_identity, message);
+    sr_control_list_value(&value, out);
+}
+
 void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
                             const Strongroom__V1__PolicyState *after, struct sr_buf *before_rows,
                             struct sr_buf *after_rows)
@@ -446,6 +456,10 @@ void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
     }
     list_revocations(before, common, before_rows);
     list_revocations(after, common, after_rows);
+    list_changed(
+        (struct messages){before->revoked_identities, before->n_revoked_identities, before},
+        (struct messages){after->revoked_identities, after->n_revoked_identities, after},
+        list_revoked_identity, before_rows, after_rows);
     list_changed((struct messages){before->pending, before->n_pending, before},
                  (struct messages){after->pending, after->n_pending, after}, list_action,
                  before_rows, after_rows);

@@ -366,6 +366,8 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         step->error = is_second ? SR_API_NONE : SR_API_SECOND_APPROVER;
     } else if (sr_grace_period_left_ms(&step->builder->state, hidden) > 0) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
+    } else {
+        sr_control_set_author(step->change.store, hidden->requester); /* and not the leader */
     }
     return step->error == SR_API_NONE ? destroy(step, err) : SR_OK;
 }

@@ -7,6 +7,7 @@
  */
 #include "storage/state/history/author.h"
 
+#include "proto/author.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/store_internal.h"
@@ -103,6 +104,18 @@ static void pack_text(struct sr_buf *body, uint8_t tag, struct sr_bytes text)
     }
 }
 
+/* With only the user, a person who knows its password could write under that name. */
+static void pack_author(struct sr_buf *body, struct sr_bytes user, struct sr_bytes certificate)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf author = {0};
+    sr_buf_append(&author, user.data, user.size);
+    if (certificate.size > 0 && !sr_bytes_equal(user, certificate)) {
+        sr_buf_append_text(&author, user.size > 0 ? SR_AUTHOR_VIA : "");
+        sr_buf_append(&author, certificate.data, certificate.size);
+    }
+    pack_text(body, SR_RESPONSE_BYTES(VERSION_AUTHOR), sr_buf_bytes(&author));
+}
+
 static int look_up(struct sr_view *view, int64_t revision, struct sr_work *work,
                    struct sr_buf *body, struct sr_err *err)
 {
@@ -113,8 +126,7 @@ static int look_up(struct sr_view *view, int64_t revision, struct sr_work *work,
     int status = bisect(&cursor, &match, work, &local);
 
     if (status == SR_OK && match.is_write) {
-        pack_text(body, SR_RESPONSE_BYTES(VERSION_AUTHOR),
-                  fields[fields[SR_AUDIT_USER].size > 0 ? SR_AUDIT_USER : SR_AUDIT_ACTOR]);
+        pack_author(body, fields[SR_AUDIT_USER], fields[SR_AUDIT_ACTOR]);
         pack_text(body, SR_RESPONSE_BYTES(VERSION_ON_BEHALF_OF), fields[SR_AUDIT_ON_BEHALF_OF]);
         pack_text(body, SR_RESPONSE_BYTES(VERSION_PURPOSE), fields[SR_AUDIT_PURPOSE]);
     }

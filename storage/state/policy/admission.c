@@ -53,6 +53,31 @@ bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__
                : !sr_access_is_root(access, caller->user);
 }
 
+/* identity_command.c decides what a revoked administrator may do with these. */
+static bool changes_identity(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
+           (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE_IDENTITY ||
+            command->policy->change_case ==
+                STRONGROOM__V1__POLICY_CHANGE__CHANGE_REINSTATE_IDENTITY);
+}
+
+/* A node's own commands have its name too, but no caller. So revoking that name stops no member. */
+static enum sr_api_error check_identity(const struct sr_identity_rules *rules,
+                                        const Strongroom__Command *command)
+{
+    if (command->user == NULL) {
+        return SR_API_NONE;
+    }
+    bool has_key = command->key_fingerprint.len == SR_KEY_FINGERPRINT_BYTES;
+    enum sr_api_error error =
+        sr_identity_check(rules, command->actor, has_key ? command->key_fingerprint.data : NULL);
+    if (error == SR_API_ADMINISTRATOR_REVOKED && changes_identity(command)) {
+        return SR_API_NONE;
+    }
+    return error != SR_API_NONE ? error : sr_identity_check(rules, command->user->user, NULL);
+}
+
 enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command)
 {
     const struct sr_policy *policy = sr_policy_current(store);
@@ -61,6 +86,10 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
     }
     if (policy == NULL) {
         return SR_API_NONE;
+    }
+    enum sr_api_error error = check_identity(&store->apply_context->policy.identities, command);
+    if (error != SR_API_NONE) {
+        return error;
     }
     if (bypasses_policy(command)) {
         return SR_API_POLICY_INVALID;

@@ -10,10 +10,13 @@
 #include "base/check.h"
 #include "proto/generation.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/control/stamp.h"
 #include "storage/state/policy/access_command.h"
 #include "storage/state/policy/admission.h"
 #include "storage/state/policy/discard.h"
 #include "storage/state/policy/hold_command.h"
+#include "storage/state/policy/identities.h"
+#include "storage/state/policy/identity_command.h"
 #include "storage/state/policy/index_command.h"
 #include "storage/state/policy/merge_action.h"
 #include "storage/state/policy/purge_command.h"
@@ -32,6 +35,8 @@ static const struct action_handlers kinds[] = {
     [SR_ACTION_KIND(POLICY)] = {NULL, sr_settings_carry_out, false},
     [SR_ACTION_KIND(DISCARD)] = {sr_discard_describe, sr_discard_carry_out, false},
     [SR_ACTION_KIND(MERGE)] = {sr_merge_action_describe, sr_merge_action_carry_out, false},
+    [SR_ACTION_KIND(REINSTATE)] = {sr_identity_describe_reinstatement, sr_identity_reinstate,
+                                   false},
     [SR_ACTION_KIND(DROP_INDEX)] = {sr_index_describe_drop, sr_index_carry_out_drop, false},
     [SR_ACTION_KIND(CREATE_INDEX)] = {sr_index_describe_create, sr_index_carry_out_create, false},
     [SR_ACTION_KIND(ACCESS)] = {sr_access_describe, sr_access_carry_out, false},
@@ -152,12 +157,18 @@ static Strongroom__V1__PendingAction *find_due(const struct sr_policy_step *step
 
 int sr_pending_advance(struct sr_policy_step *step, uint64_t elapsed_ms)
 {
+    /* Only time in which an administrator could cancel counts. */
+    if (sr_identities_lack_administrator(step->current, &step->next)) {
+        step->store->apply_context->audit.skip_entry = true;
+        return SR_OK;
+    }
     sr_pending_elapse(&step->pending, elapsed_ms);
     Strongroom__V1__PendingAction *due = find_due(step);
     SR_TRY(advance_erasures(step, elapsed_ms));
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     audit->skip_entry = due == NULL;
     if (due != NULL) {
+        sr_control_set_author(step->store, due->requester); /* and not the leader */
         SR_TRY(carry_out(step, due, "pending.expire"));
     }
     if (due != NULL && step->error != SR_API_NONE) { /* it would fail again, so it is dropped */

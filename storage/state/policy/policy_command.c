@@ -16,6 +16,7 @@
 #include "storage/state/policy/discard.h"
 #include "storage/state/policy/emergency.h"
 #include "storage/state/policy/hold_command.h"
+#include "storage/state/policy/identity_command.h"
 #include "storage/state/policy/index_command.h"
 #include "storage/state/policy/merge_action.h"
 #include "storage/state/policy/pending_command.h"
@@ -67,6 +68,11 @@ static int dispatch(struct sr_policy_step *step)
     case CHANGE(REVOKE):
         sr_revocations_apply(step, change->revoke);
         return SR_OK;
+    case CHANGE(REVOKE_IDENTITY):
+        sr_identity_revoke(step, change->revoke_identity);
+        return SR_OK;
+    case CHANGE(REINSTATE_IDENTITY):
+        return sr_identity_request_reinstatement(step, change->reinstate_identity);
     case CHANGE(ADD_DICTIONARY):
         return sr_dictionary_request_add(step, change->add_dictionary);
     case CHANGE(REMOVE_DICTIONARY):
@@ -131,6 +137,7 @@ static void respond(const struct sr_policy_step *step, struct sr_reply *reply)
 static void step_close(struct sr_policy_step *step)
 {
     sr_free(step->revoked);
+    sr_free(step->revoked_identities);
     sr_index_editor_free(step->indexes);
     sr_policy_settings_close(&step->settings);
     sr_policy_settings_close(&step->stored_settings);

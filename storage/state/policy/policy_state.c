@@ -20,6 +20,7 @@
 #include "storage/state/index/extract.h"
 #include "storage/state/policy/access_command.h"
 #include "storage/state/policy/emergency.h"
+#include "storage/state/policy/identities.h"
 #include "storage/state/policy/merge_action.h"
 #include "storage/state/policy/purge.h"
 
@@ -51,6 +52,8 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
         return action->discard->n_manifest_sha256 > 0;
     case SR_ACTION_KIND(MERGE):
         return sr_merge_action_is_valid(action->merge);
+    case SR_ACTION_KIND(REINSTATE):
+        return sr_identity_name_is_valid(action->reinstate->name);
     case SR_ACTION_KIND(DROP_INDEX):
         return action->drop_index[0] != 0;
     case SR_ACTION_KIND(ACCESS):
@@ -88,6 +91,9 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     }
     for (size_t i = 0; is_valid && i < state->n_indexes; i++) {
         is_valid = sr_index_is_valid(state->indexes[i]);
+    }
+    for (size_t i = 0; is_valid && i < state->n_revoked_identities; i++) {
+        is_valid = sr_identity_name_is_valid(state->revoked_identities[i]->name);
     }
     if (is_valid) {
         record->epoch = state->epoch;
@@ -178,6 +184,8 @@ static void update(struct sr_policy_cache *cache, const struct sr_system_record 
     }
     cache->epoch = state->epoch;
     cache->version = state->version;
+    sr_identity_rules_close(&cache->identities);
+    cache->identities = sr_identities_rules(&cache->policy, state);
     sr_free(cache->revoked);
     cache->revoked = NULL;
     cache->revoked_count = state->n_revoked;
@@ -192,6 +200,7 @@ void sr_policy_cache_close(struct sr_policy_cache *cache)
 {
     sr_policy_close(&cache->policy);
     sr_free(cache->revoked);
+    sr_identity_rules_close(&cache->identities);
     *cache = (struct sr_policy_cache){0};
 }
 
@@ -230,6 +239,6 @@ bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const 
                       sr_access_protected_keys(access)->ranges.count > 0 &&
                       sr_access_has_role(access, approver, SR_ROLE_PRIVACY_OFFICER);
     return (policy == NULL || sr_policy_lists_administrator(policy, approver) || is_officer) &&
-           strcmp(requester, approver) != 0 &&
+           !sr_author_includes(requester, approver) &&
            strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) != 0;
 }

@@ -5,6 +5,7 @@
 #ifndef SR_STORAGE_STATE_POLICY_POLICY_STATE_H
 #define SR_STORAGE_STATE_POLICY_POLICY_STATE_H
 
+#include "proto/identity.h"
 #include "storage/mvcc/system_record.h"
 #include "storage/policy/policy.h"
 
@@ -18,6 +19,7 @@ struct sr_policy_cache {
     struct sr_policy policy;
     uint64_t *revoked; /* revocation IDs, sorted */
     size_t revoked_count;
+    struct sr_identity_rules identities;
 };
 
 void sr_policy_cache_close(struct sr_policy_cache *cache);

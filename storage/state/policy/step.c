@@ -5,7 +5,6 @@
 #include "storage/state/policy/step_internal.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -39,10 +38,7 @@ struct sr_access *sr_step_access(const struct sr_policy_step *step)
 
 char *sr_step_requester(struct sr_policy_step *step)
 {
-    const Strongroom__Command *command = step->command;
-    (void)snprintf(step->user, sizeof(step->user), SR_REQUESTER_USER_PREFIX "%s",
-                   command->user != NULL ? command->user->user : "");
-    return command->actor[0] != 0 ? command->actor : step->user;
+    return sr_author_of(step->command->actor, step->command->user, step->author);
 }
 
 Strongroom__V1__PendingAction *sr_step_add_action(struct sr_policy_step *step,

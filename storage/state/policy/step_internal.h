@@ -17,6 +17,7 @@
 #ifndef SR_STORAGE_STATE_POLICY_STEP_INTERNAL_H
 #define SR_STORAGE_STATE_POLICY_STEP_INTERNAL_H
 
+#include "proto/author.h"
 #include "proto/command.h"
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
@@ -58,7 +59,9 @@ struct sr_policy_step {
     struct sr_purge_scope purge_scope;
     uint64_t finished_purges[SR_PENDING_ACTIONS_MAX];
     uint64_t *revoked; /* owned; NULL unless the command adds revocations */
-    char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
+    Strongroom__V1__RevokedIdentity revoked_identity;
+    Strongroom__V1__RevokedIdentity **revoked_identities; /* owned; NULL unless they change */
+    char author[SR_AUTHOR_CHARS];
 
     /* The response. */
     uint64_t pending_id;
@@ -78,7 +81,7 @@ void sr_step_name_action(struct sr_policy_step *step, const char *operation,
 /* Returns the permissions before the command. They are valid until the next command. */
 struct sr_access *sr_step_access(const struct sr_policy_step *step);
 
-/* Returns the certificate or else the user that has sent the command, valid as long as @step. */
+/* Returns the author of the command (proto/author.h), valid as long as @step. */
 char *sr_step_requester(struct sr_policy_step *step);
 
 /* Makes @wanted wait. Returns the new action, or NULL with step->error if the list is full. */

@@ -52,7 +52,8 @@ def test_the_runbook_renews_all_certificates_under_load(installed):
     assert load.written and load.failures == []
     for name, previous in old.items():
         new = load_certificate(before[name]["file"])
-        assert new.public_key().public_numbers() != previous.public_key().public_numbers()
+        has_new_key = new.public_key().public_numbers() != previous.public_key().public_numbers()
+        assert new != previous and has_new_key == (before[name]["kind"] == "node")
         assert (new.subject, new.issuer) == (previous.subject, previous.issuer)
         assert [*filter(lambda one: one.oid != x509.OID_SUBJECT_KEY_IDENTIFIER, new.extensions)] == [
             *filter(lambda one: one.oid != x509.OID_SUBJECT_KEY_IDENTIFIER, previous.extensions)]
@@ -92,6 +93,20 @@ def test_a_removed_node_is_not_renewed(installed):
     assert "cert renew" in installed.strongroom("member", "remove", "n2", "--force", nodes=installed.nodes[:1]).stdout
 
 
+def test_a_revocation_covers_the_certificates_from_before_a_renewal(installed):
+    installed.machine("none")
+    installed.strongroom("cluster", "init", "--name=r", "--out=records", *(f"--node=n{n},z{n},h{n}" for n in "123"))
+    operator = installed.records / "operator"
+    shutil.copy(operator / "root.crt", "laptop.crt")
+    installed.strongroom("cert", "renew", "--dir", "records")
+    shutil.copy("records/n1/tls/node.crt", "copy.crt")
+    for file, name, state in (("laptop.crt", "root", "revoked"), ("copy.crt", "n1", "partly revoked"),
+                              ("records/n1/tls/node.crt", "n1", "revoked")):
+        installed.strongroom("cert", "revoke", "--dir", operator, file)
+        assert listed(installed)[name]["state"] == state
+    assert len(x509.load_pem_x509_crl((operator / "ca.crl").read_bytes())) == 4
+
+
 def test_what_is_not_renewed(installed, tmp_path):
     installed.machine("none")
     installed.strongroom("cluster", "init", "--name=r", "--out=records", "--node=n1,a,a.example", "--node=n2,b,::1", "--node=n3,c,n3")
@@ -115,7 +130,8 @@ def test_what_is_not_renewed(installed, tmp_path):
     found = listed(installed)
     assert {name: one["state"] for name, one in found.items() if one["kind"] != "ca" and one["days_left"] > 90} == {"officer": "revoked", "planted": "other CA"}
     assert (installed.records / "renew.sh").read_text().endswith("send n1 a.example\nsend n2 ::1\nsend n3 n3\nexit $status\n")
-    assert renew("officer", "--ca-key", "offline.key").returncode == 0 and listed(installed)["officer"]["state"] == "valid"
+    assert "would keep its key" in renew("officer", "--ca-key", "offline.key").stderr
+    assert renew("planted", "--ca-key", "offline.key").returncode == 0 and listed(installed)["planted"]["state"] == "valid"
 
     subprocess.run(["openssl", "req", "-x509", "-key", other.path("planted.key"), "-subj", "/CN=app", "-out", other.path("app.crt"),
                     "-addext", "subjectAltName=URI:spiffe://a/b", "-addext", "basicConstraints=CA:FALSE"], check=True)

@@ -193,6 +193,12 @@ def test_erasures_and_revocations_wait_until_a_second_administrator_confirms_the
     assert texts(accept(site, new, merge(site, new))) == [] == cli_json(new, "pending", "list")
 
 
+def test_a_merge_revokes_identities_but_no_administrator(site):
+    new = miss(site, lambda old: run(old, "identity revoke leaver", "identity revoke root"))
+    assert "new revocation of the identity root" in accept(site, new, merge(site, new)).stdout
+    assert [row["identity"] for row in cli_json(new, "identity", "list")] == ["leaver"]
+
+
 def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
     run(site.cluster, "user add leaver --no-password")
     back_up_changes(site.cluster)

@@ -285,3 +285,22 @@ def test_a_successor_that_no_takeover_key_has_signed_adds_no_user(site):
     second.nodes[0].kill()
     site.key = listed_key
     assert_adds_no_user(site, second.nodes[0].stored_cluster_id(), SERVED_SINCE, "which no known takeover key has signed")
+
+
+def test_a_recovery_has_later_revocations_and_reinstatements_of_identities(site):
+    cluster, node = site.cluster, site.first
+    site.run()
+    cluster.pki.client("leaver")
+    run(cluster, "identity revoke returner", "identity revoke waiter")
+    stale = copy_disk(site)
+    [request] = cli_json(cluster, "identity", "reinstate", "returner")
+    run(cluster, f"pending confirm {request['pending']}", "identity revoke leaver", "identity reinstate waiter", client="root")
+    cluster.put("bed/7", "taken")
+    site.back_up(cluster)
+    node.kill()
+    move(node, "recovered")
+    accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json"), LATER_BACKUPS)
+    cluster.start()
+    assert {row["identity"]: row["by"] for row in cli_json(cluster, "identity", "list")} == {"waiter": "app", "leaver": "root"}
+    assert [action["identity"] for action in cli_json(cluster, "pending", "list")] == ["waiter"]
+    assert not connect(cluster.tls_context("leaver", alpn=()), node.client_port)

@@ -58,6 +58,7 @@ def test_there_is_one_default_policy(stack):
     Initialized(stack, *options)
     initial = yaml.safe_load(pathlib.Path("r/operator/policy.yaml").read_text())
     del initial["cluster"]["takeover_keys"]  # a new key, because this cluster has no backups
+    assert [binding.partition("=")[0] for binding in initial["cluster"].pop("public_keys")] == ["root", "officer"]
     assert initial == yaml.safe_load(run("policy", "generate", *options).stdout)
     default = yaml.safe_load(run("policy", "generate").stdout)
     assert default["audit"].pop("read_prefixes") == []

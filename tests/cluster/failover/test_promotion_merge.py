@@ -286,6 +286,22 @@ def test_the_source_rejects_a_certificate_that_the_backups_revoke(site, revoked)
     assert not failover.step(standby, "Status").detached
 
 
+@pytest.mark.parametrize("revoked", ["failover", "leaver"])
+def test_a_promotion_follows_the_identities_that_the_backups_revoke(site, revoked):
+    site.run()
+    stop_standbys(site)
+    site.cluster.strongroom("identity", "revoke", revoked, "--timeout=5", check=False)  # the standby cannot witness it
+    wait_for(lambda: cli_json(site.cluster, "identity", "list"), "the revocation")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    start_standbys(site)
+    if revoked == "failover":
+        assert "has been revoked" in promote(site).stderr
+    else:
+        failover.promote(site.cluster)
+        assert [row["identity"] for row in cli_json(site.cluster, "identity", "list")] == [revoked]
+
+
 def test_a_loss_after_the_consent_is_reported(site):
     [standby] = site.standbys
     site.run()

@@ -128,6 +128,8 @@ METHODS = [
     ("strongroom.v1.Policy/Confirm", field(1, 99), ROOT),
     ("strongroom.v1.Policy/Cancel", field(1, 99), ROOT),
     ("strongroom.v1.Policy/DescribeAccess", b"", ROOT),
+    ("strongroom.v1.Policy/RevokeIdentity", b"", ROOT),
+    ("strongroom.v1.Policy/ReinstateIdentity", b"", ROOT),
     ("strongroom.v1.Policy/OpenEmergencyAccess", b"", ROOT),
     ("strongroom.v1.Policy/CloseEmergencyAccess", b"", ROOT),
     ("strongroom.v1.Policy/Hold", b"", ROOT),

@@ -100,6 +100,13 @@ uint64_t sr_stream_peer_revocation_id(const struct sr_stream *self)
     return 0;
 }
 
+bool sr_stream_peer_key(const struct sr_stream *self, uint8_t ret_key[32])
+{
+    (void)self;
+    memset(ret_key, 0, 32);
+    return true;
+}
+
 const char *sr_stream_peer_address(const struct sr_stream *self)
 {
     (void)self;

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lets one administrator stop any identity at once, without letting a thief take the cluster over.
+ *
+ * The cluster cannot tell which of two administrators is the thief, so acting first must not win
+ * (decision 0222):
+ *
+ * 1. A revoked administrator can still revoke the administrator who revoked it.
+ * 2. While all administrators are revoked, no grace period advances (pending_command.c).
+ * 3. The CA ends that state. Once it has revoked the certificate that revoked an administrator,
+ *    that administrator can reinstate itself.
+ *
+ * admission.c passes only these two commands of a revoked administrator, so both check the caller.
+ */
+#include "storage/state/policy/identity_command.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "storage/state/policy/identities.h"
+#include "storage/state/policy/step_internal.h"
+
+/* Checks and audits @request. False: the command is rejected. */
+static bool begin(struct sr_policy_step *step, const char *operation,
+                  const Strongroom__V1__IdentityRequest *request)
+{
+    struct sr_audit_description *description = sr_step_name_entry(step, operation);
+    if (!sr_identity_name_is_valid(request->name) || request->base.n_unknown_fields > 0) {
+        step->error = SR_API_IDENTITY_INVALID;
+    } else if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+        step->error = SR_API_ERASURE_REASON;
+    } else {
+        sr_audit_detail_text(description, "identity", request->name);
+        sr_audit_detail_text(description, "reason", request->reason);
+    }
+    return step->error == SR_API_NONE;
+}
+
+/* Gives the next state its own list, without @name, and with space for one more. */
+static void copy_list_without(struct sr_policy_step *step, const char *name)
+{
+    Strongroom__V1__PolicyState *next = &step->next;
+    size_t count = 0;
+    step->revoked_identities =
+        sr_calloc(next->n_revoked_identities + 1, sizeof(Strongroom__V1__RevokedIdentity *));
+    for (size_t i = 0; i < next->n_revoked_identities; i++) {
+        if (strcmp(next->revoked_identities[i]->name, name) != 0) {
+            step->revoked_identities[count++] = next->revoked_identities[i];
+        }
+    }
+    next->revoked_identities = step->revoked_identities;
+    next->n_revoked_identities = count;
+    step->is_changed = true;
+}
+
+/* ---- Revoking ---- */
+
+static enum sr_api_error check_revocation(const struct sr_policy_step *step, const char *name)
+{
+    const char *caller = step->command->actor;
+    const Strongroom__V1__RevokedIdentity *own = sr_identities_find_revoked(&step->next, caller);
+    if (own != NULL) {
+        return strcmp(own->administrator, name) == 0 ? SR_API_NONE : SR_API_ADMINISTRATOR_REVOKED;
+    }
+    size_t active = sr_identities_active_administrators(step->current, &step->next);
+    if (active == 0 || (active == 1 && strcmp(caller, name) == 0)) {
+        return SR_API_LAST_ADMINISTRATOR;
+    }
+    /* Without the exception, a thief could fill the list to prevent their own revocation. */
+    bool fits = step->next.n_revoked_identities < SR_REVOKED_IDENTITIES_MAX ||
+                sr_policy_lists_administrator(step->current, name) ||
+                sr_identities_find_revoked(&step->next, name) != NULL;
+    return fits ? SR_API_NONE : SR_API_TOO_MANY_REVOKED;
+}
+
+/* A decided purge stays, because it no longer rests on its requester alone. */
+static void cancel_actions_of(struct sr_policy_step *step, const char *name)
+{
+    for (size_t i = step->next.n_pending; i-- > 0;) {
+        const Strongroom__V1__PendingAction *action = step->next.pending[i];
+        if (sr_author_includes(action->requester, name) && !sr_action_is_decided(action)) {
+            sr_audit_detail(sr_step_entry(step), "canceled_action", "%" PRIu64, action->id);
+            sr_pending_remove(&step->pending, action);
+        }
+    }
+}
+
+void sr_identity_revoke(struct sr_policy_step *step, const Strongroom__V1__IdentityRequest *request)
+{
+    if (!begin(step, "policy.revoke_identity", request)) {
+        return;
+    }
+    step->error = check_revocation(step, request->name);
+    if (step->error != SR_API_NONE ||
+        sr_identities_find_revoked(&step->next, request->name) != NULL) {
+        return;
+    }
+    Strongroom__V1__RevokedIdentity *revoked = &step->revoked_identity;
+    strongroom__v1__revoked_identity__init(revoked);
+    revoked->name = request->name;
+    revoked->administrator = step->command->actor;
+    revoked->administrator_revocation_id = step->command->revocation_id;
+    revoked->time_ms = step->command->wall_ms;
+    copy_list_without(step, request->name);
+    step->revoked_identities[step->next.n_revoked_identities++] = revoked;
+    cancel_actions_of(step, request->name);
+}
+
+/* ---- Reinstating ---- */
+
+void sr_identity_describe_reinstatement(const struct sr_policy_step *step,
+                                        const Strongroom__V1__PendingAction *action)
+{
+    sr_audit_detail_text(sr_step_entry(step), "reinstates", action->reinstate->name);
+}
+
+int sr_identity_reinstate(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
+{
+    copy_list_without(step, action->reinstate->name);
+    step->next.widened_ms = step->command->wall_ms;
+    return SR_OK;
+}
+
+/* The object of both is the name, and only their reasons can differ. */
+static bool is_same_reinstatement(const Strongroom__V1__PendingAction *a,
+                                  const Strongroom__V1__PendingAction *b)
+{
+    return strcmp(a->reinstate->name, b->reinstate->name) == 0;
+}
+
+static bool is_overruled_by_ca(const struct sr_policy_step *step,
+                               const Strongroom__V1__RevokedIdentity *revoked)
+{
+    return sr_identities_lack_administrator(step->current, &step->next) &&
+           sr_policy_cache_revokes(&step->store->apply_context->policy,
+                                   revoked->administrator_revocation_id);
+}
+
+int sr_identity_request_reinstatement(struct sr_policy_step *step,
+                                      Strongroom__V1__IdentityRequest *request)
+{
+    if (!begin(step, "policy.reinstate_identity", request)) {
+        return SR_OK;
+    }
+    Strongroom__V1__PendingAction wanted = SR_ACTION(REINSTATE, reinstate, request);
+    const Strongroom__V1__RevokedIdentity *revoked =
+        sr_identities_find_revoked(&step->next, request->name);
+    const Strongroom__V1__RevokedIdentity *own =
+        sr_identities_find_revoked(&step->next, step->command->actor);
+    if (own != NULL && own == revoked && is_overruled_by_ca(step, own)) {
+        /* An earlier request would otherwise undo a later revocation. */
+        sr_pending_remove(&step->pending, sr_pending_like(&step->pending, &wanted));
+        return sr_identity_reinstate(step, &wanted);
+    }
+    if (own != NULL || revoked == NULL) {
+        step->error = own != NULL ? SR_API_ADMINISTRATOR_REVOKED : SR_API_IDENTITY_NOT_REVOKED;
+        return SR_OK;
+    }
+    return sr_step_request_action(step, wanted, is_same_reinstatement, sr_identity_reinstate);
+}
