@@ -83,7 +83,7 @@ nav:
           - Rolled-back disks: docs/operations/rollback.md
           - Conflicting logs: docs/operations/diverged.md
           - Respond to an attack: docs/operations/attacks.md
-          - Revoke a certificate: docs/operations/revoke.md
+          - Revoke an identity or a certificate: docs/operations/revoke.md
           - Seal and unseal: docs/operations/seal.md
           - Report a bug: docs/operations/bug-report.md
   - Concepts:

@@ -51,3 +51,13 @@ def test_tokens_cannot_be_guessed(cluster):
     assert member.log().count('component=join msg="join request rejected"') < len(guesses) / 2  # rate-limited
     node.start()
     wait_for(lambda: has_joined(cluster, node), "the one with the token")
+
+
+def test_an_administrator_cannot_join_with_a_client_certificate(cluster):
+    """An administrator chooses the name of a slot and has its token, so only the certificate keeps the data from them."""
+    node, token = add_member_slot(cluster, "token")
+    for suffix in "crt", "key":
+        (cluster.pki.dir / f"{node.name}.{suffix}").unlink()
+    cluster.pki.client(node.name)
+    assert b"not valid for the name" in request_join(cluster.nodes[0], node, token)[REJECTION]
+    assert not has_joined(cluster, node)

@@ -2,8 +2,8 @@
  *
  * Lets one administrator stop any identity at once, without letting a thief take the cluster over.
  *
- * The cluster cannot tell which of two administrators is the thief, so acting first must not win
- * (decision 0222):
+ * The cluster cannot determine which of two administrators is the thief, so acting first must not
+ * win (decision 0222):
  *
  * 1. A revoked administrator can still revoke the administrator who revoked it.
  * 2. While all administrators are revoked, no grace period advances (pending_command.c).

@@ -16,6 +16,7 @@ from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import cli_json, next_line
 from harness.erasure.cluster import PATTERN
 from harness.initialized import NODES, Initialized, run, stack  # noqa: F401
+from harness.policy import parse
 from harness.settings import configure
 
 PASSWORD = "Twelve-ch4rs"
@@ -38,7 +39,7 @@ def confirm_all(cluster):
 
 
 def request_policy(cluster, client, section, **settings):
-    [policy] = call(cluster, client, "policy show")
+    policy = parse(cluster.strongroom("policy", "show", client=client).stdout)
     policy[section].update(settings)
     (cluster.dir / "edited.yaml").write_text(json.dumps(policy))
     return call(cluster, client, f"policy apply {cluster.dir}/edited.yaml")[0]["pending"]
@@ -152,7 +153,7 @@ def test_a_thief_gains_nothing_by_revoking_the_other_administrator(site):
 def test_a_login_over_another_certificate_names_both_and_is_not_a_second_person(site):
     call(site, "app", "put person/1/a b", env=LOGIN)
     assert [version["author"] for version in call(site, "ann", "history person/1/a")] == ["ann via app"]
-    call(site, "app", "erase person/1/ --reason asked --yes", env=LOGIN)
+    call(site, "app", "erase person/1/ --reason requested --yes", env=LOGIN)
     assert [action["requester"] for action in call(site, "root", "pending list")] == ["ann via app"]
     assert "other than its requester" in error_of(site, "ann", "pending confirm person/1/ --reason checked --yes")
     call(site, "officer", "pending confirm person/1/ --reason checked --yes")

@@ -290,8 +290,7 @@ def test_the_source_rejects_a_certificate_that_the_backups_revoke(site, revoked)
 def test_a_promotion_follows_the_identities_that_the_backups_revoke(site, revoked):
     site.run()
     stop_standbys(site)
-    site.cluster.strongroom("identity", "revoke", revoked, "--timeout=5", check=False)  # the standby cannot witness it
-    wait_for(lambda: cli_json(site.cluster, "identity", "list"), "the revocation")
+    unwitnessed(site.cluster, f"identity revoke {revoked}")
     back_up_changes(site.cluster)
     site.first.kill()
     start_standbys(site)
