@@ -191,6 +191,7 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         strongroom__erasure_erase__init(&requests[count]);
         requests[count].subject = sr_binary_from(due[count]->prefix);
         requests[count].reason = reason;
+        requests[count].requester = sr_unconst(due[count]->requester); /* for the audit entry */
         requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
         changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
         /* A restore takes the holds and the hidden subjects from different times. */

@@ -65,6 +65,8 @@ class Requests:
             return [False, True]
         if field.enum_type:
             return [value.number for value in field.enum_type.values]
+        if field.name == "name" and path.endswith("Identity"):
+            return ["app", "leaver", "leaver"]  # test_identities.py has the revocation of the administrators who repair each round
         if field.name == "name":
             return (ROLES if "/Role" in path else USERS if "Auth/" in path else [self.member[0], "n9"] if "Cluster/" in path
                     else ["person/a", "notes", "rota"] if "/v3" in path else VALUES["index"])

@@ -120,6 +120,8 @@ class Search:
             self.command(self.first, f"pending cancel {action['id']} --reason stolen")
         for subject in {one.subject for one in self.policy().emergencies if one.is_open}:
             self.honest(self.first, POLICY + "CloseEmergencyAccess", subject=subject)
+        for revoked in self.policy().revoked_identities:
+            self.agree(f"identity reinstate {revoked.name}")
         for index in self.policy().indexes:
             if index.name != "nhs":
                 self.agree(f"index drop {index.name}")

@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+from harness.admin import page
 from harness.audit import cluster as audited
 from harness.auth.tls import connect, is_served
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
@@ -131,7 +132,7 @@ def test_a_thief_gains_nothing_by_revoking_the_other_administrator(site):
     call(site, "root", "identity revoke officer")
     assert request_policy(site, "root", "cluster", administrators=["root"])
     wait_closed(earlier)
-    assert "the administrator officer was revoked by root" in str(node.status())
+    assert "the administrator officer was revoked by root" in page(node, "status")
 
     earlier = connection(site, "root")
     call(site, "officer", "identity revoke root")

@@ -70,6 +70,7 @@ def test_an_interruption_does_not_count(tmp_path, interruption, size):
         assert records(node) == {}
         steps = [entry["operation"] for entry in audited.search(cluster, "--operation", "erasure")]
         assert "erasure.destroy" in steps and "erasure.elapse" not in steps
+        assert 'requester="app"' in audited.search(cluster, "--operation", "erasure.destroy")[-1]["detail"]
 
 
 @pytest.mark.parametrize("way", ["promotion", "recovery"])

@@ -95,9 +95,9 @@ static void the_author_of_an_action_that_comes_due_is_its_requester(void **state
     wait_for_grace_period(fixture);
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_close) struct sr_buf rows = {0};
+    fixture_flush(fixture);
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
     fixture_ok(sr_control_read(view, 0, &rows, &err), &err);
-    sr_control_merge(&rows);
     SR_AUTO(sr_control_index_close)
     struct sr_control_index index = sr_control_index_of(sr_buf_bytes(&rows));
     uint8_t id[SR_CONTROL_ID_BYTES];
