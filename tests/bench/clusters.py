@@ -344,6 +344,10 @@ class Strongroom(Cluster):
 
     def start(self):
         super().start()
+        # The load runs as root, which needs a grant for protected keys. Unlike a declaration, these calls work in older builds too.
+        if self.init_options and "records" not in self.call("role", "list"):
+            for line in ("role add records", "role grant-permission records readwrite person/ --prefix", "user grant-role root records"):
+                self.call(*line.split())
         if self.backups:  # a new cluster starts with a full backup
             self.retry(lambda: require(json.loads(self.call("backup", "list", "--json")), "there is no backup"), 0.2)
 

@@ -285,7 +285,7 @@ static enum sr_api_error check_promotion(const struct sr_api *api,
     return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
 }
 
-/* Apply must be deterministic, so it cannot ask the leader, and the command carries this. */
+/* Apply must be deterministic, so it cannot query the leader, and the command carries this. */
 static bool is_reported_down(const struct sr_api *api, uint64_t id)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];

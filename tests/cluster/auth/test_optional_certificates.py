@@ -39,7 +39,8 @@ def node(tmp_path_factory):
         cluster.etcdctl("role", "add", "care")
         run_confirmed(cluster, "role", "grant-permission", "care", "--prefix", "readwrite", "care/")
         cluster.etcdctl("user", "add", "nurse:secret")
-        run_confirmed(cluster, "user", "grant-role", "nurse", "care")
+        for user in ("nurse", "root"):
+            run_confirmed(cluster, "user", "grant-role", user, "care")
         yield cluster.nodes[0]
     finally:
         cluster.close()
@@ -113,7 +114,7 @@ def test_a_password_gives_the_permissions_of_its_user(node):
         watch = rpc_pb2_grpc.WatchStub(client).Watch(iter([request]), timeout=WAIT_TIMEOUT_S,
                                                      metadata=[("token", login(web(node)))])
         assert next(watch).created and next(watch).events[0].kv.value == b"x"
-    node.cluster.etcdctl("user", "passwd", "root", "--interactive=false", stdin="secret\n")
+    run_confirmed(node.cluster, "user", "passwd", "root", env={"STRONGROOM_NEW_PASSWORD": "secret"})
     assert "administrator" in etcdctl("compact", "1", user="root:secret")
 
 
@@ -122,7 +123,7 @@ def test_an_administrator_cannot_confirm_the_erasure_request_of_a_password_user(
     def as_root(line):
         return node.cluster.strongroom(*line.split(), client="root", check=False)
 
-    assert as_root("role grant-permission care erase person/ --prefix").returncode == 0
+    run_confirmed(node.cluster, *"role grant-permission care erase person/ --prefix".split())
     with channel(node) as client:
         client.unary_unary("/strongroom.v1.Erasure/Erase")(field(1, "person/1/") + field(2, "article 17"),
                                                            timeout=WAIT_TIMEOUT_S, metadata=[("token", login(web(node)))])
@@ -214,7 +215,7 @@ def test_the_audit_budget_throttles_each_user_separately(node):
         return send(client, "/v3/kv/range", {"key": key}, token)[1]
 
     node.cluster.etcdctl("user", "add", "flood:secret")
-    node.cluster.etcdctl("user", "grant-role", "flood", "care")
+    run_confirmed(node.cluster, "user", "grant-role", "flood", "care")
     client = web(node)
     flood, nurse = login(client, "flood"), login(client)
     reload(node, {**SETTINGS, "audit.budget_bytes": 1 << 20}, client="root")

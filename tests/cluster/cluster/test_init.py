@@ -57,9 +57,9 @@ def test_init_with_standbys():
 
 def test_init_lists_disabled_features():
     printed = run(*INIT, "--node=c,c,c", "--subjects=person/*/").stdout
-    assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads"]
+    assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads", "--user"]
     made = run(*INIT, "--node=c,c,c", "--out=all", "--json", "--backup=file:///b", "--subjects=person/*/",
-               "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2")
+               "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2", "--user=care=person/")
     assert json.loads(made.stdout)["off"] == []
     text = pathlib.Path("all/a/policy.yaml").read_text()
     for part in ('["person/*/", "staff/*/"]', r'["a\": #"]', "history_retention: 30d", "retention: 2d"):

@@ -19,6 +19,7 @@ from harness.alerts import RULES, promtool
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.auth.tls import connect
+from harness.auth.users import run_confirmed
 from harness.backup.remainders import discard, superseded, wait_inherited
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, nested, to_yaml, wait_for
@@ -179,9 +180,9 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
         [result] = run(cluster, "policy", "apply", edited(cluster, settings))
         assert "other than its requester" in error_of(cluster, "pending", "confirm", result["pending"])
         assert shown(cluster) == before, settings
-    # The role root, which the thief can grant, makes no second administrator.
+    # The role root makes no second administrator.
     run(cluster, "user", "add", "app", "--no-password")
-    run(cluster, "user", "grant-role", "app", "root")
+    run_confirmed(cluster, "user", "grant-role", "app", "root")
     assert "cluster.administrators" in error_of(cluster, "pending", "confirm", result["pending"], client="app")
     firing(node, tmp_path, ["policy"])
     Report(cluster, client="root").expect("access", "attention", "Pending actions that weaken the policy")

@@ -13,9 +13,9 @@ def grant_all_keys(cluster, user, **options):
         cluster.strongroom(*words, **options)
 
 
-def run_confirmed(cluster, *words):
+def run_confirmed(cluster, *words, **options):
     """Runs a command as root. If it becomes a pending action, officer confirms that."""
-    lines = cluster.strongroom(*words, "--json", client="root").stdout.splitlines()
+    lines = cluster.strongroom(*words, "--json", client="root", **options).stdout.splitlines()
     if lines and (action := json.loads(lines[0]).get("pending")):
         cluster.strongroom("pending", "confirm", str(action), client="officer")
 
