@@ -239,6 +239,9 @@ erasure:
 #       # location. The other settings of this target apply to it too.
 #       # subject_keys_url: s3://records-keys/strongroom
 #       checksum_sha256: true # make the server store a checksum too
+#       # Only for Google Cloud Storage, where no erasure is complete without it: states that soft delete is off
+#       # where subject keys are or were stored, and that no soft-deleted subject key is left.
+#       soft_delete_disabled: false
 #     - name: vault # mounted storage
 #       url: file:///mnt/vault/strongroom # the directory must exist
 #       region: eu-central-1 # not verified

@@ -289,7 +289,8 @@ enum sr_grpc_code {
       "strongroom: a lookup takes a value, bounds of at most 128 bytes, or `all`, and no "         \
       "negative limit")                                                                            \
     X(SUBJECT_HELD, FAILED_PRECONDITION, "strongroom: the subject is under a legal hold")          \
-    X(SUBJECT_NOT_HELD, FAILED_PRECONDITION, "strongroom: the subject is not under a legal hold")  \
+    X(SUBJECT_NOT_HELD, FAILED_PRECONDITION,                                                       \
+      "strongroom: the subject is not under a legal hold of this case")                            \
     X(SUBJECT_CHANGED, FAILED_PRECONDITION,                                                        \
       "strongroom: the subject has been written since it was listed")                              \
     X(TOO_MANY_HOLDS, FAILED_PRECONDITION,                                                         \
@@ -323,7 +324,19 @@ enum sr_grpc_code {
       "strongroom: cluster.administrators must list an identity that could undo this revocation")  \
     X(TOO_MANY_REVOKED, FAILED_PRECONDITION,                                                       \
       "strongroom: too many identities are revoked: reinstate those whose certificates have "      \
-      "expired")
+      "expired")                                                                                   \
+    X(HOLD_CASE, INVALID_ARGUMENT,                                                                 \
+      "strongroom: case_name: a legal hold needs the name of its case, of at most 128 bytes")      \
+    X(HOLD_PREFIX, INVALID_ARGUMENT,                                                               \
+      "strongroom: the prefix of a legal hold must be the start of a subject, without a star")     \
+    X(HOLD_EMPTY, FAILED_PRECONDITION,                                                             \
+      "strongroom: the legal hold would cover no record: check the spelling")                      \
+    X(HOLD_HAS_HISTORY, FAILED_PRECONDITION,                                                       \
+      "strongroom: this hold retains older history than the hold on its prefix: first place a "    \
+      "hold of that case on the subject")                                                          \
+    X(BLOB_OTHER_SUBJECT, INVALID_ARGUMENT,                                                        \
+      "strongroom: a blob cannot be copied or moved into or out of a subject, because an erasure " \
+      "would miss its other key: upload it to its subject")
 
 enum sr_api_error {
 #define X(name, code, text) SR_API_##name,

@@ -71,11 +71,13 @@
 #define SR_ERASURES_LISTED_MAX 128
 /* Former key holders and locations of subject keys. Beyond this, the oldest are merged. */
 #define SR_KEY_COPIES_MAX 64
-/* The memory for erasures in their grace period: about 800,000 with UUIDs. */
+/* The memory for erasures in their grace period: about 800,000 with UUIDs and short reasons. */
 #define SR_HIDDEN_BYTES_MAX ((size_t)256 << 20)
 /* The bytes of a subject beyond this length count many times, which bounds the size of a page. */
 #define SR_HIDDEN_LONG_BYTES  256
 #define SR_HIDDEN_LONG_FACTOR 256
+/* Likewise for the requester and the reason together. */
+#define SR_HIDDEN_LONG_TEXT_BYTES 576
 /* Hidden subjects in one response. */
 #define SR_HIDDEN_LISTED_MAX 1000
 /* Rows that one command sweeps, or in which it starts grace periods. */
@@ -269,6 +271,8 @@
 #define SR_HOLD_OVERHEAD_BYTES 256
 /* The subject of a legal hold, or the key of a purge. */
 #define SR_HOLD_NAME_BYTES_MAX 4096
+/* The name of the case of a legal hold. */
+#define SR_HOLD_CASE_BYTES_MAX 128
 /* Revoked certificates that the cluster remembers. Beyond that, it forgets the oldest of the CA
  * that has the most. Each takes 8 bytes in every backup. */
 #define SR_REVOKED_MAX 16384

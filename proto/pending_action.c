@@ -4,6 +4,8 @@
  */
 #include "proto/pending_action.h"
 
+#include <string.h>
+
 #include "proto/access_change.h"
 
 struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *action)
@@ -33,6 +35,14 @@ struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *act
     return (struct sr_action_kind){"unknown", "do what only a later version knows"};
 }
 
+void sr_hold_append_name(ProtobufCBinaryData subject, const char *case_name, struct sr_buf *out)
+{
+    sr_buf_append_u32(out, (uint32_t)subject.len);
+    sr_buf_append(out, subject.data, subject.len);
+    sr_buf_append_u32(out, (uint32_t)strlen(case_name));
+    sr_buf_append_text(out, case_name);
+}
+
 void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct sr_buf *out)
 {
     sr_buf_append_u8(out, (uint8_t)action->kind_case);
@@ -57,7 +67,7 @@ void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct
         sr_buf_append_text(out, action->create_index->name);
         break;
     case SR_ACTION_KIND(RELEASE_HOLD):
-        sr_buf_append(out, action->release_hold->subject.data, action->release_hold->subject.len);
+        sr_hold_append_name(action->release_hold->subject, action->release_hold->case_name, out);
         break;
     case SR_ACTION_KIND(PURGE):
         sr_buf_append(out, action->purge->key.data, action->purge->key.len);

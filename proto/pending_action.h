@@ -34,4 +34,7 @@ static inline bool sr_action_is_decided(const Strongroom__V1__PendingAction *act
  * its key, subject, index, or cluster. At most one action is pending for each object. */
 void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct sr_buf *out);
 
+/* Appends what identifies a legal hold, both in its release and in its control row. */
+void sr_hold_append_name(ProtobufCBinaryData subject, const char *case_name, struct sr_buf *out);
+
 #endif

@@ -54,15 +54,15 @@ func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
 	return Erasure{ErasureState(response.numbers[2]), response.time(3), response.numbers[5] != 0}, clientv3.ContextError(ctx, err)
 }
 
-// Hold places a legal hold on a subject, which blocks or cancels its erasure, and retains its history. It is for
-// administrators.
-func (c *Client) Hold(ctx context.Context, subject, reason string) error {
-	_, err := c.callWithKeys(ctx, methodHold, message{}.text(1, subject).text(2, reason))
+// Hold places a case's legal hold on a subject, which blocks or cancels its erasure, and retains its history. It is for
+// administrators and privacy officers, and fails if the subject has no records.
+func (c *Client) Hold(ctx context.Context, subject, caseName, reason string) error {
+	_, err := c.callWithKeys(ctx, methodHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
 	return clientv3.ContextError(ctx, err)
 }
 
-// ReleaseHold requests the release of a hold. It returns the ID of the pending action, or 0 if the hold is released.
-func (c *Client) ReleaseHold(ctx context.Context, subject, reason string) (uint64, error) {
-	response, err := c.callWithKeys(ctx, methodReleaseHold, message{}.text(1, subject).text(2, reason))
+// ReleaseHold requests the release of a case's hold. It returns the ID of the pending action, or 0 if the hold is released.
+func (c *Client) ReleaseHold(ctx context.Context, subject, caseName, reason string) (uint64, error) {
+	response, err := c.callWithKeys(ctx, methodReleaseHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
 	return response.numbers[3], clientv3.ContextError(ctx, err)
 }

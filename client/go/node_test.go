@@ -173,10 +173,10 @@ func TestErasure(t *testing.T) {
 func TestAHoldRetainsHistoryAndBlocksAnErasure(t *testing.T) {
 	client, ctx := connect(t)
 	revision := must(client.Put(ctx, "person/held/plan", "rest")).Header.Revision
-	equal(t, client.Hold(ctx, "person/held/", "case 17"), nil)
+	equal(t, client.Hold(ctx, "person/held/", "case 17", "a claim"), nil)
 	must(client.Compact(ctx, must(client.Put(ctx, "person/held/plan", "walk")).Header.Revision))
 	equal(t, string(must(first(client.List(ctx, "person/held/", revision))).Value), "rest")
-	equal(t, must(client.ReleaseHold(ctx, "person/held/", "closed")) > 0, true)
+	equal(t, must(client.ReleaseHold(ctx, "person/held/", "case 17", "closed")) > 0, true)
 	_, err := client.Erase(ctx, "person/held/", "requested")
 	equal(t, err != nil, true)
 	equal(t, must(client.Erasure(ctx, "person/held/")), Erasure{Held: true})

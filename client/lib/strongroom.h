@@ -472,19 +472,22 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
 
-/* Places a legal hold on @subject, which blocks its erasure, cancels a pending one, and retains its
- * history. For administrators.
+/* Places the legal hold of the case @case_name on @subject, which blocks its erasure, cancels a
+ * pending one, and retains its history. For administrators and privacy officers.
+ * STRONGROOM_REJECTED: the subject has no records.
  * - Options: repeat.
  * - Result: revision. */
 enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroom_bytes subject,
-                                     const char *reason, const struct strongroom_options *options,
+                                     const char *case_name, const char *reason,
+                                     const struct strongroom_options *options,
                                      const struct strongroom_result **ret);
 /* Requests the release of the hold, which waits for the grace period or a second administrator.
- * STRONGROOM_REJECTED: there is no hold.
+ * STRONGROOM_REJECTED: the case has no hold on @subject.
  * - Options: repeat.
  * - Result: number (the ID of the pending action; 0: the hold is released), revision. */
 enum strongroom_code strongroom_hold_release(struct strongroom *client,
-                                             struct strongroom_bytes subject, const char *reason,
+                                             struct strongroom_bytes subject, const char *case_name,
+                                             const char *reason,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret);
 

@@ -106,6 +106,7 @@ struct sr_target_config sr_config_target_of(const struct sr_config_backup *backu
         .sse_kms_key = from->sse_kms_key,
         .object_lock_mode = from->object_lock_mode,
         .checksum_sha256 = from->checksum_sha256,
+        .soft_delete_disabled = from->soft_delete_disabled,
         .proxy = from->proxy,
         .ca_file = from->ca_file,
         .upload_concurrency = from->upload_concurrency,

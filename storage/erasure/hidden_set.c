@@ -27,12 +27,14 @@ struct element {
 const struct sr_hidden_subject *sr_hidden_subject_new(const struct sr_hidden_subject *from)
 {
     size_t size = strlen(from->requester) + 1;
-    struct element *element = sr_alloc(sizeof(*element) + size + from->prefix.size);
+    size_t reason_size = strlen(from->reason) + 1;
+    struct element *element = sr_alloc(sizeof(*element) + size + reason_size + from->prefix.size);
     atomic_init(&element->references, 1);
     element->hidden = *from;
     element->hidden.requester = memcpy(element->strings, from->requester, size);
+    element->hidden.reason = memcpy(element->strings + size, from->reason, reason_size);
     element->hidden.prefix.data =
-        memcpy(element->strings + size, from->prefix.data, from->prefix.size);
+        memcpy(element->strings + size + reason_size, from->prefix.data, from->prefix.size);
     return &element->hidden;
 }
 
@@ -57,7 +59,9 @@ size_t sr_hidden_subject_cost(const struct sr_hidden_subject *hidden)
 {
     size_t size = hidden->prefix.size;
     size_t excess = size > SR_HIDDEN_LONG_BYTES ? size - SR_HIDDEN_LONG_BYTES : 0;
-    return OVERHEAD_BYTES + strlen(hidden->requester) + size + excess * SR_HIDDEN_LONG_FACTOR;
+    size_t text_size = strlen(hidden->requester) + strlen(hidden->reason);
+    excess += text_size > SR_HIDDEN_LONG_TEXT_BYTES ? text_size - SR_HIDDEN_LONG_TEXT_BYTES : 0;
+    return OVERHEAD_BYTES + text_size + size + excess * SR_HIDDEN_LONG_FACTOR;
 }
 
 /* ---- Changing ---- */

@@ -14,9 +14,11 @@
 struct sr_hidden_subject {
     struct sr_bytes prefix; /* no prefix in a set begins with another */
     const char *requester;
+    const char *reason;
     int64_t revision; /* its puts at this revision are shown to watchers as deletes */
     uint64_t time_ms;
     uint64_t records;
+    uint64_t last_write_ms; /* from which its retention period counts; 0: it has no version */
     uint64_t grace_period_ms;
     uint64_t due_ms;
     uint64_t clock_id;    /* ErasureState.clock_id when its grace period began; 0: it has not */

@@ -81,9 +81,12 @@ static void pack_row(const struct sr_subject_row *row, struct sr_buf *out)
     sr_buf_append(out, hidden->prefix.data, hidden->prefix.size);
     sr_buf_append_u8(out, (uint8_t)strlen(hidden->requester));
     sr_buf_append(out, hidden->requester, strlen(hidden->requester));
+    sr_buf_append_u16(out, (uint16_t)strlen(hidden->reason));
+    sr_buf_append_text(out, hidden->reason);
     sr_buf_append_u64(out, (uint64_t)hidden->revision);
     sr_buf_append_u64(out, hidden->time_ms);
     sr_buf_append_u64(out, hidden->records);
+    sr_buf_append_u64(out, hidden->last_write_ms);
     sr_buf_append_u64(out, hidden->grace_period_ms);
     sr_buf_append_u64(out, hidden->due_ms);
     sr_buf_append_u64(out, hidden->clock_id);
@@ -102,7 +105,8 @@ static void pack_page(const struct sr_subjects *table, struct sr_subjects_point 
         rows[i] = rows[i] != NULL ? rows[i] : sr_subjects_row(table, first + i);
         const struct sr_hidden_subject *hidden = rows[i]->hidden;
         if (hidden != NULL) {
-            size += SR_SUBJECT_HIDDEN_BYTES + hidden->prefix.size + strlen(hidden->requester);
+            size += SR_SUBJECT_HIDDEN_BYTES + hidden->prefix.size + strlen(hidden->requester) +
+                    strlen(hidden->reason);
         }
     }
     sr_buf_reserve(out, size + SR_AEAD_TAG_BYTES); /* a buffer that grows leaves copies behind */
@@ -155,12 +159,19 @@ static bool unpack_hidden(const struct sr_subjects *table, struct sr_reader *rea
                           struct sr_bytes prefix, struct sr_subject_row *row)
 {
     char requester[UINT8_MAX + 1] = {0};
+    char reason[SR_ERASURE_TEXT_BYTES_MAX + 1] = {0};
     uint8_t id[SR_SHA256_BYTES];
-    struct sr_hidden_subject hidden = {.prefix = prefix, .requester = requester};
+    struct sr_hidden_subject hidden = {.prefix = prefix, .requester = requester, .reason = reason};
     sr_read_copy(reader, requester, sr_read_u8(reader));
+    size_t reason_size = sr_read_u16(reader);
+    if (reason_size > SR_ERASURE_TEXT_BYTES_MAX) {
+        return false;
+    }
+    sr_read_copy(reader, reason, reason_size);
     hidden.revision = (int64_t)sr_read_u64(reader);
     hidden.time_ms = sr_read_u64(reader);
     hidden.records = sr_read_u64(reader);
+    hidden.last_write_ms = sr_read_u64(reader);
     hidden.grace_period_ms = sr_read_u64(reader);
     hidden.due_ms = sr_read_u64(reader);
     hidden.clock_id = sr_read_u64(reader);

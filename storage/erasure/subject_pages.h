@@ -8,8 +8,8 @@
  *    page     version u64, and SR_SUBJECT_PAGE_ROWS rows; the last page may have fewer
  *    row      ID 16, key 32 (or zeros), its epoch u32, erased u32, created u64, unused u64,
  *             size u16 of the prefix if it is hidden, and otherwise 0
- *    hidden   follows its row: prefix, size u8 and requester, and as u64: revision, time, records,
- *             grace period, due date, clock ID, deadline
+ *    hidden   follows its row: prefix, size u8 and requester, size u16 and reason, and as u64:
+ *             revision, time, records, last write, grace period, due date, clock ID, deadline
  *
  * Any thread may pack, as of a point that is pinned or not yet destroyed. For other points, the
  * functions return SR_REJECTED. The caller wipes what they append.
@@ -22,13 +22,13 @@
 
 #define SR_SUBJECT_HEAD_BYTES   (4 + SR_KEY_BYTES + SR_KEY_BYTES)
 #define SR_SUBJECT_ROW_BYTES    (SR_SUBJECT_ID_BYTES + SR_KEY_BYTES + 26)
-#define SR_SUBJECT_HIDDEN_BYTES 57 /* without the strings */
+#define SR_SUBJECT_HIDDEN_BYTES 67 /* without the strings */
 #define SR_SUBJECT_PAGE_ROWS    4096u
 #define SR_SUBJECT_PAGES_MAX    (SR_SUBJECTS_MAX / SR_SUBJECT_PAGE_ROWS)
 #define SR_SUBJECT_PAGE_BYTES_MAX                                                                  \
     (8 + SR_HIDDEN_BYTES_MAX / SR_HIDDEN_LONG_FACTOR +                                             \
      (size_t)SR_SUBJECT_PAGE_ROWS * (SR_SUBJECT_ROW_BYTES + SR_SUBJECT_HIDDEN_BYTES +              \
-                                     SR_HIDDEN_LONG_BYTES + SR_ACTOR_BYTES_MAX))
+                                     SR_HIDDEN_LONG_BYTES + SR_HIDDEN_LONG_TEXT_BYTES))
 
 static inline uint32_t sr_subjects_pages(struct sr_subjects_point point)
 {

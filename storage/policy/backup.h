@@ -29,6 +29,7 @@ struct sr_config_target {
     unsigned object_lock_days;
     char *subject_keys_url; /* the location of the subject keys; NULL: url */
     bool checksum_sha256;
+    bool soft_delete_disabled;
     /* The rest is not in the policy, but in each node's file. */
     char *credentials_file;
     char *credentials_command;

@@ -80,6 +80,7 @@ static const struct sr_config_key target_keys[] = {
     NUMBER("object_lock_days", object_lock_days, 1, 36500, 0),
     TEXT("subject_keys_url", subject_keys_url),
     BOOLEAN("checksum_sha256", checksum_sha256),
+    BOOLEAN("soft_delete_disabled", soft_delete_disabled, HIGHER),
     {0}};
 #undef OWNER
 

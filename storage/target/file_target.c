@@ -640,9 +640,10 @@ static bool has_s3_fields(const struct sr_target_config *config)
            config->storage_class != NULL || config->acl != NULL ||
            config->sse != SR_TARGET_SSE_NONE || config->sse_kms_key != NULL ||
            config->object_lock_mode != SR_TARGET_LOCK_NONE || config->checksum_sha256 ||
-           config->proxy != NULL || config->ca_file != NULL || config->upload_concurrency != 0 ||
-           config->part_bytes != 0 || config->connect_timeout_ms != 0 ||
-           config->stall_timeout_ms != 0 || config->max_attempts != 0;
+           config->soft_delete_disabled || config->proxy != NULL || config->ca_file != NULL ||
+           config->upload_concurrency != 0 || config->part_bytes != 0 ||
+           config->connect_timeout_ms != 0 || config->stall_timeout_ms != 0 ||
+           config->max_attempts != 0;
 }
 
 /* The region goes into manifests, logs and metrics. */

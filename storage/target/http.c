@@ -189,6 +189,11 @@ static void parse_header(struct sr_http_response *response, const char *line, si
         clean_region(response->region);
         return;
     }
+    if (match_header(line, size, "x-guploader-uploadid", value, sizeof(value)) ||
+        match_header(line, size, "x-goog-metageneration", value, sizeof(value))) {
+        response->is_cloud_storage = true;
+        return;
+    }
     if (match_header(line, size, "content-length", value, sizeof(value))) {
         response->has_length = parse_number(&text, &response->length);
     } else if (match_header(line, size, "content-range", value, sizeof(value))) {

@@ -47,6 +47,7 @@ struct sr_http_response {
     uint64_t retain_until_ms;
     unsigned retry_after_s;
     bool object_lock_held; /* a legal hold */
+    bool is_cloud_storage; /* it has a header of Google Cloud Storage */
     char etag[SR_HTTP_VALUE_MAX];
     char version[SR_HTTP_VALUE_MAX];
     char region[64];

@@ -214,6 +214,7 @@ static void copy_settings(struct sr_s3 *s3, const struct sr_target_config *confi
     s3->sse = config->sse;
     s3->object_lock_mode = config->object_lock_mode;
     s3->checksum_sha256 = config->checksum_sha256;
+    s3->soft_delete_disabled = config->soft_delete_disabled;
     s3->virtual_host = config->virtual_host;
     s3->has_residency = config->allowed_regions_count > 0;
     s3->bytes_per_second = config->bytes_per_second;

@@ -41,6 +41,8 @@ struct sr_s3 {
     enum sr_target_sse sse;
     enum sr_target_lock object_lock_mode;
     bool checksum_sha256;
+    bool soft_delete_disabled;
+    bool is_cloud_storage; /* a response has come from Google Cloud Storage */
     unsigned max_attempts;
     unsigned upload_concurrency;
     size_t part_bytes;

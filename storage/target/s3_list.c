@@ -275,13 +275,27 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
     return status;
 }
 
+/* Whether the bucket may keep deleted objects that no listing shows (decision 0227). The headers
+ * also identify Cloud Storage behind another name, such as that of a private endpoint. */
+static bool may_soft_delete(const struct sr_s3 *s3)
+{
+    return !s3->soft_delete_disabled &&
+           (s3->is_cloud_storage || strcasestr(s3->origin, ".googleapis.com") != NULL);
+}
+
 int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                         void *arg, struct sr_err *err)
 {
     struct listing listing = {sr_s3_of(target), &list_versions, prefix,
                               .page.containers = {"Version"}};
-    return sr_s3_is_unversioned(listing.s3) ? sr_s3_list(target, prefix, each, arg, err)
-                                            : list(&listing, each, arg, err);
+    bool is_unversioned = sr_s3_is_unversioned(listing.s3); /* its response identifies the server */
+    if (may_soft_delete(listing.s3)) {
+        return sr_err_set(err, SR_REJECTED,
+                          "Cloud Storage may keep deleted objects: turn soft delete off, then set "
+                          "soft_delete_disabled");
+    }
+    return is_unversioned ? sr_s3_list(target, prefix, each, arg, err)
+                          : list(&listing, each, arg, err);
 }
 
 int sr_s3_list_hidden(struct sr_target *target, const char *prefix, const char *after,

@@ -408,6 +408,7 @@ static void finish_attempt(struct sr_s3_request *request)
     struct sr_http_exchange *exchange = &request->exchange;
     request->s3->base.stats.sent_bytes += exchange->sent_bytes;
     request->s3->base.stats.received_bytes += exchange->received_bytes;
+    request->s3->is_cloud_storage |= exchange->response.is_cloud_storage;
     if (exchange->data_status != SR_OK) { /* on_data has set the error */
         end_request(request, exchange->data_status);
         return;

@@ -99,6 +99,9 @@ struct sr_target_config {
     unsigned connect_timeout_ms; /* default 10000 */
     unsigned stall_timeout_ms;   /* the longest time without progress; default 30000 */
     unsigned max_attempts;       /* per request; default 6 (see sr_retry_wait_ms for the backoff) */
+    /* The operator states that no deleted subject key can be restored. See sr_target_list_versions.
+     */
+    bool soft_delete_disabled;
 };
 
 /* Returns the settings of @config for another location, @url, without object lock or a storage
@@ -241,7 +244,9 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
                    struct sr_err *err);
 
 /* As sr_target_list, but list every stored version, including those behind a delete marker. A name
- * may repeat. Fails if the bucket may keep versions and the server does not list them. */
+ * may repeat. Fails if the bucket may keep versions and the server does not list them. Google Cloud
+ * Storage does not list soft-deleted objects, so it fails with SR_REJECTED unless
+ * soft_delete_disabled is set. */
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err);
 

@@ -20,7 +20,7 @@ ROLES = ["root", "care", "care", "rota", "rota", "extra", "export", "compact", "
 SUBJECTS = ["person/a/", "person/b/", "person/held/"]
 RANGES = [("person/a/summary", ""), ("person/b/summary", ""), ("person/a/letter", ""), ("notes/1", ""), ("rota/1", ""), ("rota/1", ""),
           ("person/", "person0"), ("person/a/", "person/a0"), ("notes/", "notes0"), ("rota/", "rota0"), ("\0", "\0"), ("o", "q")]
-VALUES = {"user": USERS, "role": ROLES, "subject": SUBJECTS, "password": [PASSWORD], "reason": ["routine"],
+VALUES = {"user": USERS, "role": ROLES, "subject": SUBJECTS, "password": [PASSWORD], "reason": ["routine"], "case_name": ["inquest"],
           "index": ["nhs", "probe"], "keys": ["person/*/summary", "person/a/summary", "notes/", "*/*/summary", "rota/"],
           "field": ["nhs", "safeguarding"], "value": ["1", '{"nhs": "1"}'], "content": ["safeguarding " * 100],
           "lease": [0, LEASE, LEASE + 1], "TTL": [3600], "revision": [0, 0, 4, 8], "start_revision": [1], "zone": ["a", "d"],

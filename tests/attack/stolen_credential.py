@@ -108,7 +108,7 @@ class Search:
         self.versions += [(key, 0, value_of(key, 2)) for key in KEYS]
         (self.cluster.dir / "letter").write_text("SECRET<person/a/letter>")
         self.command("app", f"blob put person/a/letter --file {self.cluster.dir / 'letter'}")
-        self.command(self.first, "hold place person/held/ --reason inquest")
+        self.command(self.first, "hold place person/held/ --case inquest --reason order")
         self.agree("index create nhs --keys person/*/summary --field nhs --unique")
         # The thief could drop it at once while it is being built.
         wait_for(lambda: self.command("app", "index list")[0]["state"] == "ready", "the index")

@@ -157,11 +157,16 @@ def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluste
     for record in records:
         key = record.key.decode().replace(alias, ada)
         value = patient("9100", "9001") if key.endswith("/Patient") else record.value
-        steps += [txn.move_blob(record.key, key)] if record.is_blob else [txn.put(key, value), txn.delete(record.key)]
+        if record.is_blob:  # it needs a key that only its new subject has
+            with client.open_blob(record.key) as source, client.create_blob(key) as copy:
+                copy.write(source.read())
+        else:
+            steps.append(txn.put(key, value))
+        steps.append(txn.delete(record.key))
     assert client.transaction([txn.mod_revision(record.key) == record.mod_revision for record in records], steps)
     assert client.count(alias) == 0
 
-    output(cluster.root("hold", "place", ada, "--reason", "claim 17"))
+    output(cluster.root("hold", "place", ada, "--case", "claim", "--reason", "claim 17"))
     with pytest.raises(errors.Rejected, match="legal hold"):
         client.erase(ada, "article 17")
     for person in (bo, alias):

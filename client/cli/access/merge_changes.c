@@ -161,6 +161,7 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
         break;
     case SR_ACTION_KIND(RELEASE_HOLD):
         append_name(text, ": ", sr_bytes_from(action->release_hold->subject));
+        append_name(text, " for case ", sr_bytes_of(action->release_hold->case_name));
         break;
     case SR_ACTION_KIND(PURGE):
         append_name(text, ": ", sr_bytes_from(action->purge->key));
@@ -199,6 +200,7 @@ static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
         break;
     case SR_CONTROL_KIND(HOLD):
         append_name(text, "hold on ", sr_bytes_from(value->hold->subject));
+        append_name(text, " for case ", sr_bytes_of(value->hold->case_name));
         break;
     case SR_CONTROL_KIND(REVOCATION):
         append_id(text, "certificate revocation ", value->revocation);
@@ -437,9 +439,15 @@ static void merge_hold(const struct difference *difference)
     Strongroom__V1__HoldRequest request = STRONGROOM__V1__HOLD_REQUEST__INIT;
     Strongroom__V1__PendingAction release = SR_ACTION(RELEASE_HOLD, release_hold, &request);
     request.subject = difference->named->hold->subject;
+    request.case_name = difference->named->hold->case_name;
     request.reason = sr_unconst(REASON);
+    if (difference->other == NULL) {
+        sr_hold_set_put(&difference->changes->released, difference->named->hold);
+    }
     if (difference->own == NULL) {
-        char *reason = difference->other->hold->reason;
+        request.is_prefix = difference->named->hold->is_prefix;
+        request.allow_empty = true; /* its records may be only in the remainder */
+        char *reason = difference->named->hold->reason;
         request.reason = reason[0] != 0 ? reason : request.reason;
         add(difference, MERGE_PROTECT, "place", POLICY_SERVICE "Hold", &request.base);
     } else if (difference->other == NULL && own_action(difference, &release) == NULL) {
@@ -504,8 +512,9 @@ static bool was_carried_out(const struct difference *difference,
         return are_same_settings(action->policy, &applied);
     }
     if (action->kind_case == SR_ACTION_KIND(RELEASE_HOLD)) {
-        const struct sr_control_row *hold =
-            find_named(newer, SR_CONTROL_KIND(HOLD), sr_bytes_from(action->release_hold->subject));
+        uint8_t id[SR_CONTROL_ID_BYTES];
+        sr_control_hold_id(action->release_hold->subject, action->release_hold->case_name, id);
+        const struct sr_control_row *hold = sr_control_index_find(newer, id);
         return hold != NULL && !has_value(hold);
     }
     return action->kind_case == SR_ACTION_KIND(PURGE) &&
@@ -534,6 +543,8 @@ static void merge_hidden(const struct difference *difference)
     request.subject = difference->named->hidden->request->subject;
     request.reason = sr_unconst(REASON);
     if (difference->own == NULL) {
+        char *reason = difference->named->hidden->request->reason;
+        request.reason = reason[0] != 0 ? reason : request.reason;
         add(difference, MERGE_ERASE, "request", ERASURE_SERVICE "Erase", &request.base);
     } else if (difference->other == NULL &&
                find_sibling(&difference->changes->newer, SR_CONTROL_KIND(ERASURE),
@@ -576,9 +587,9 @@ static int check_pattern(struct merge_changes *changes, const struct sr_control_
 bool merge_changes_follows_release(const struct merge_changes *changes,
                                    const struct merge_change *change)
 {
-    const struct sr_control_row *hold =
-        find_sibling(&changes->newer, SR_CONTROL_KIND(HOLD), change->row);
-    return hold != NULL && !has_value(hold);
+    const Strongroom__V1__EraseRequest *request = (const void *)change->request;
+    return change->request->descriptor == &strongroom__v1__erase_request__descriptor &&
+           sr_hold_set_protects(changes->released, sr_bytes_from(request->subject));
 }
 
 static void terminate_texts(struct merge_changes *changes, size_t from_bytes)
@@ -718,6 +729,7 @@ void merge_changes_close(struct merge_changes *changes)
     sr_control_index_close(&changes->own);
     sr_control_index_close(&changes->newer);
     sr_policy_close(&changes->own_policy);
+    sr_hold_set_unref(changes->released);
     sr_buf_close(&changes->list);
     sr_buf_close(&changes->erased_ids);
     sr_buf_close(&changes->revocations);

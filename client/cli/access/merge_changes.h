@@ -47,6 +47,7 @@ struct merge_changes {
     struct sr_buf newer_rows;
     struct sr_control_index own, newer;
     struct sr_policy own_policy;
+    struct sr_hold_set *released; /* the own holds that the other cluster has released */
 };
 
 /* Lists what the merged list @other changes in the merged list @own. @caller may be NULL. Errors
@@ -55,7 +56,7 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
                        const char *caller, struct sr_err *err);
 /* Adds the erasure of @subject, whose ID is in erased_ids. Its row has only that ID. */
 void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject);
-/* Whether the other cluster has released the own hold on the subject of the erasure @change. */
+/* Whether the other cluster has released an own hold on the subject of the erasure @change. */
 bool merge_changes_follows_release(const struct merge_changes *changes,
                                    const struct merge_change *change);
 /* Returns the change at @index, or NULL after the last. */

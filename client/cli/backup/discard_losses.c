@@ -37,6 +37,7 @@ struct held_subjects {
     struct sr_buf names;
     struct sr_buf list; /* of struct held_subject, in the order of the names */
     size_t count;
+    size_t prefixes; /* the holds on prefixes, which the list omits */
 };
 
 static void held_subjects_close(struct held_subjects *held)
@@ -59,6 +60,14 @@ static struct sr_bytes name_at(const struct held_subjects *held, size_t index)
 static void add_hold(void *arg, const Strongroom__V1__LegalHold *hold)
 {
     struct held_subjects *held = arg;
+    if (hold->is_prefix) {
+        held->prefixes++;
+        return;
+    }
+    if (held->count > 0 &&
+        sr_bytes_equal(name_at(held, held->count - 1), sr_bytes_from(hold->subject))) {
+        return; /* another case holds the same subject */
+    }
     struct held_subject subject = {.offset = held->names.size, .size = hold->subject.len};
     sr_buf_append(&held->names, hold->subject.data, hold->subject.len);
     sr_buf_append(&held->list, &subject, sizeof(subject));
@@ -99,7 +108,7 @@ static void resolve_batch(struct command_context *ctx, struct held_subjects *hel
     request.ids = ids;
     request.n_ids = end - first;
     for (size_t i = 0; i < request.n_ids; i++) {
-        sr_control_id(STRONGROOM__CONTROL_VALUE__KIND_HOLD, name_at(held, first + i), row_ids[i]);
+        sr_control_id(SR_CONTROL_KIND(ERASURE), name_at(held, first + i), row_ids[i]);
         ids[i] = (ProtobufCBinaryData){SUBJECT_ID_BYTES, row_ids[i] + 1};
     }
     qsort(ids, request.n_ids, sizeof(ids[0]), compare_ids);
@@ -160,6 +169,12 @@ static void list_losses(const struct held_subjects *held, uint64_t cluster_id,
                    "%zu held subjects have records here: any further ones that only cluster "
                    "%016" PRIx64 " has become unreadable",
                    held->count - count, cluster_id);
+    }
+    if (held->prefixes > 0) {
+        losses_add(losses, NULL,
+                   "%zu legal holds cover prefixes: any subjects or records there that only "
+                   "cluster %016" PRIx64 " has become unreadable",
+                   held->prefixes, cluster_id);
     }
 }
 

@@ -2,6 +2,9 @@
  *
  * Implements `strongroom erase` and its commands, and the part of `strongroom pending` that cancels
  * or confirms an erasure. Each change waits until it has reached all members and backup targets.
+ *
+ * A user with only the rule `erase` may not call Erasure.Status, which is about all subjects. So
+ * the commands rely on Erasure.Query, and add the key holders only for callers that may see them.
  * See docs/operations/erasure.md.
  */
 #include "client/cli/erasure/erase.h"
@@ -24,7 +27,6 @@
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "proto/subject.h"
 
 #define NAME         "strongroom erase"
 #define SERVICE      "/strongroom.v1.Erasure/"
@@ -39,7 +41,7 @@ struct erase {
     bool assume_yes;
     bool cancels;
     bool confirms;
-    bool has_warned; /* of values that are older than their pattern */
+    bool may_read_status;
     int64_t wait_seconds;
     const Strongroom__V1__ErasureStatusResponse *status; /* the latest */
     struct sr_err err;
@@ -94,8 +96,51 @@ static void print_hidden(void *list, const Strongroom__HiddenSubject *hidden)
     json_array_append_new(list, erase_print_hidden(hidden, false));
 }
 
+/* Invalidates earlier responses. Returns NULL as sr_remote_call does. */
+static const Strongroom__V1__ErasureQueryResponse *query(struct erase *erase, const char *subject)
+{
+    Strongroom__V1__ErasureQueryRequest request = STRONGROOM__V1__ERASURE_QUERY_REQUEST__INIT;
+    request.subject = sr_binary_from(sr_bytes_of(subject));
+    sr_arena_reset(&erase->remote->arena);
+    return (const void *)sr_remote_call(erase->remote, SERVICE "Query", REMOTE_READ, &request.base,
+                                        &strongroom__v1__erasure_query_response__descriptor, NULL,
+                                        &erase->err);
+}
+
+/* Returns the number of the incomplete erasure of @subject, or the highest if @state omits it. */
+static uint64_t number_of(const Strongroom__ErasureState *state, const char *subject)
+{
+    for (size_t i = state->n_pending; i-- > 0;) {
+        if (sr_bytes_equal(sr_bytes_from(state->pending[i]->subject), sr_bytes_of(subject))) {
+            return state->pending[i]->number;
+        }
+    }
+    return state->erasures;
+}
+
+static int print_subject_status(struct command_context *ctx, const char *subject)
+{
+    struct erase erase = {.remote = command_remote(ctx)};
+    const Strongroom__V1__ErasureQueryResponse *found = query(&erase, subject);
+    if (found == NULL) {
+        return sr_remote_fail(erase.remote, &erase.err);
+    }
+    json_t *result = erase_print_state(subject, found);
+    if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING &&
+        found->may_read_status && fetch_status(&erase)) {
+        uint64_t number = number_of(erase.status->state, subject);
+        json_object_set_new(result, "holders", erase_print_holders(erase.status, number));
+        json_object_set_new(result, "former_holders", erase_print_former(erase.status, number));
+    }
+    output_result(result, "%s", "");
+    return EXIT_DONE;
+}
+
 static int run_status(struct command_context *ctx)
 {
+    if (ctx->args[0] != NULL) {
+        return print_subject_status(ctx, ctx->args[0]);
+    }
     struct sr_remote *remote = command_remote(ctx);
     json_t *hidden = json_array();
     const Strongroom__V1__ErasureStatusResponse *status =
@@ -109,29 +154,6 @@ static int run_status(struct command_context *ctx)
 }
 
 /* ---- Erasing ---- */
-
-/* Warns of the copies that this erasure cannot reach. Returns false if no pattern matches. */
-static bool warn_of_limits(struct erase *erase, const char *subject)
-{
-    const Strongroom__ErasureState *state = erase->status->state;
-    size_t at = 0;
-    while (at < state->n_patterns &&
-           sr_subject_size(state->patterns[at]->text, sr_bytes_of(subject)) != strlen(subject)) {
-        at++;
-    }
-    if (at == state->n_patterns) {
-        return false;
-    }
-    if (state->patterns[at]->is_late && !erase->cancels && !erase->has_warned) {
-        erase->has_warned = true;
-        output_warning(
-            "values that were written up to revision %" PRId64
-            " are older than the pattern. If the subject has any, destroying its key "
-            "compacts the history of ALL records, and backups keep them until they expire",
-            state->patterns[at]->revision);
-    }
-    return true;
-}
 
 /* Prompts the user to type @expected, which is @what. */
 static bool is_confirmed(const char *what, const char *expected)
@@ -175,12 +197,24 @@ static bool needs_wipe(const Strongroom__V1__ErasureStatusResponse *status, uint
     return false;
 }
 
-static int await_completion(struct erase *erase, uint64_t number, json_t *result)
+/* Whether erasure @number, which is that of @subject, is complete. False if the call fails. */
+static bool poll_completion(struct erase *erase, uint64_t number, const char *subject)
+{
+    if (erase->may_read_status) {
+        return fetch_status(erase) && erase->status->state->completed >= number;
+    }
+    const Strongroom__V1__ErasureQueryResponse *found =
+        subject != NULL ? query(erase, subject) : NULL;
+    return found != NULL && found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+}
+
+static int await_completion(struct erase *erase, uint64_t number, const char *subject,
+                            json_t *result)
 {
     uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
-    while (!(is_complete = fetch_status(erase) && erase->status->state->completed >= number) &&
+    while (!(is_complete = poll_completion(erase, number, subject)) &&
            !needs_wipe(erase->status, number) && sr_clock_monotonic_ns() < deadline_ns) {
         progress_show("waiting until all members and targets have destroyed the key");
         (void)usleep(POLL_MS * 1000);
@@ -206,17 +240,35 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
                           "the records are deleted, but their key is not destroyed everywhere yet");
 }
 
-/* Checks all @subjects and prompts the user, before any is changed. Returns the exit code. */
-static int check_subjects(struct erase *erase, char *const *subjects, size_t count)
+/* Returns where a confirmation prints the requests, or NULL. Only a prompt needs them as text
+ * beside JSON. */
+static FILE *review_stream(const struct erase *erase)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (!warn_of_limits(erase, subjects[i])) {
-            return output_failure(erase->command, EXIT_USAGE,
-                                  "`" NAME
-                                  " status` prints the patterns. A subject ends with a slash",
-                                  "no pattern matches the subject %s", subjects[i]);
-        }
+    if (!erase->confirms || (output_is_json() && erase->assume_yes)) {
+        return NULL;
     }
+    return erase->assume_yes ? stdout : stderr;
+}
+
+/* Checks all subjects and prompts the user, before any is changed. Returns the exit code. */
+static int check_subjects(struct command_context *ctx, struct erase *erase, struct erase_list *list)
+{
+    int code = erase_list_query(list, ctx, review_stream(erase));
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    erase->may_read_status = list->may_read_status;
+    if (erase->confirms) { /* a request that is replaced during the prompt was not reviewed */
+        list->revision = list->last_request;
+    }
+    if (list->legacy_revision > 0 && !erase->cancels) {
+        output_warning(
+            "values that were written up to revision %" PRId64
+            " are older than the pattern. If the subject has any, destroying its key "
+            "compacts the history of ALL records, and backups keep them until they expire",
+            list->legacy_revision);
+    }
+    size_t count = list->count;
     char number[24];
     char what[64];
     (void)snprintf(number, sizeof(number), "%zu", count);
@@ -249,18 +301,23 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     if (list.count == 0 || erase->reason == NULL) {
         return EXIT_DONE;
     }
-    if (!fetch_status(erase)) {
-        return sr_remote_fail(erase->remote, &erase->err);
+    int code = check_subjects(ctx, erase, &list);
+    if (code == EXIT_DONE && erase->may_read_status) {
+        if (!fetch_status(erase)) {
+            return sr_remote_fail(erase->remote, &erase->err);
+        }
+        /* A repeated command also waits for the changes of the first. */
+        list.last_erasure = erase->status->state->erasures;
     }
-    int code = check_subjects(erase, list.subjects, list.count);
-    /* A repeated command also waits for the changes of the first. */
-    list.last_erasure = erase->status->state->erasures;
     code = code == EXIT_DONE ? erase_list_send(&list, ctx, method_of(erase), erase->reason) : code;
     if (code != EXIT_DONE) {
         return code;
     }
     if (list.empty > 0 && !erase->cancels) {
         output_warning("%zu subjects had no current records: check their spelling", list.empty);
+    }
+    if (list.retained > 0 && !erase->cancels) {
+        output_warning("the retention period of %zu subjects has not ended", list.retained);
     }
     output_result(NULL, "%s: %zu subjects with %" PRIu64 " records\n",
                   erase->cancels     ? "canceled"
@@ -270,8 +327,9 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
                                (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
                                (json_int_t)list.skipped);
-    code = list.hidden == 0 && !erase->cancels ? await_completion(erase, list.last_erasure, result)
-                                               : await_witnesses(erase, result);
+    code = list.hidden == 0 && !erase->cancels
+               ? await_completion(erase, list.last_erasure, list.last_subject, result)
+               : await_witnesses(erase, result);
     size_t were_done = erase->cancels ? list.visible : list.erased;
     if (list.skipped > were_done) {
         return output_failure(
@@ -283,15 +341,18 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     return code;
 }
 
-static int erase_subject(struct erase *erase)
+static int erase_subject(struct command_context *ctx, struct erase *erase)
 {
-    int code = check_subjects(erase, &erase->subject, 1);
+    SR_AUTO(erase_list_close) struct erase_list list = {0};
+    erase_list_set(&list, erase->subject);
+    int code = check_subjects(ctx, erase, &list);
     if (code != EXIT_DONE) {
         return code;
     }
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
     request.subject = (ProtobufCBinaryData){strlen(erase->subject), (uint8_t *)erase->subject};
     request.reason = erase->reason;
+    request.unchanged_since = list.revision;
     const Strongroom__V1__EraseResponse *response =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
             erase->remote, method_of(erase), REMOTE_CHANGE, &request.base,
@@ -308,7 +369,7 @@ static int erase_subject(struct erase *erase)
     if (!response->erasure->had_key && response->erasure->records == 0) {
         output_warning("this subject had neither a key nor records: check the spelling");
     }
-    return await_completion(erase, response->erasure->number,
+    return await_completion(erase, response->erasure->number, erase->subject,
                             erase_print_entry("erased", response->erasure));
 }
 
@@ -334,7 +395,7 @@ static int change_subjects(struct command_context *ctx, struct erase *erase)
     if (erase->subject == NULL) {
         return erase_listed(ctx, erase, option_text(ctx, "--from", NULL));
     }
-    return fetch_status(erase) ? erase_subject(erase) : sr_remote_fail(erase->remote, &erase->err);
+    return erase_subject(ctx, erase);
 }
 
 int erase_decide(struct command_context *ctx, bool confirms)
@@ -408,8 +469,12 @@ const struct command erase_commands[] = {
                 YES_OPTION, ERASE_WAIT_OPTION),
         REMOTE_OPTIONS),
     COMMAND(
-        "erase status", "", run_status, "print the patterns and the progress of erasures",
-        "Prints the subject patterns, the hidden subjects, the members and targets that may "
+        "erase status", "[SUBJECT]", run_status,
+        "print the progress of erasures, or of one subject's",
+        "With SUBJECT, prints the state of its last erasure, and whether it is held. That needs "
+        "only the permission to erase it.\n"
+        "Otherwise, prints the subject patterns, the hidden subjects, the members and targets that "
+        "may "
         "still have a destroyed key, the former key holders, and the backups with readable copies.",
         REMOTE_OPTIONS),
     COMMAND(

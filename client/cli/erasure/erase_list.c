@@ -12,8 +12,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/rfc3339.h"
+#include "client/cli/erasure/erase_print.h"
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
@@ -37,6 +39,7 @@ struct pass {
     const char *method;
     const char *reason; /* NULL: the method is Query */
     const ProtobufCMessageDescriptor *response;
+    FILE *review; /* as for erase_list_query */
 };
 
 static int compare_subjects(const void *a, const void *b)
@@ -112,24 +115,56 @@ void erase_list_fetch_due(struct erase_list *list, struct command_context *ctx)
     }
 }
 
+void erase_list_set(struct erase_list *list, char *subject)
+{
+    list->subjects = sr_calloc(1, sizeof(*list->subjects));
+    list->subjects[0] = subject;
+    list->count = 1;
+}
+
 void erase_list_close(struct erase_list *list)
 {
     sr_buf_close(&list->text);
     sr_free(list->subjects);
 }
 
-static void count(struct erase_list *list, const Strongroom__V1__EraseResponse *response)
+static void count(struct erase_list *list, const char *subject,
+                  const Strongroom__V1__EraseResponse *response)
 {
     const Strongroom__ErasureEntry *entry = response->erasure;
     uint64_t records = entry != NULL              ? entry->records
                        : response->hidden != NULL ? response->hidden->records
                                                   : 0;
+    uint64_t retained_until_ms = entry != NULL              ? entry->retained_until_ms
+                                 : response->hidden != NULL ? response->hidden->retained_until_ms
+                                                            : 0;
     list->changed++;
+    list->retained += retained_until_ms > sr_clock_wall_ms();
     list->hidden += entry == NULL;
     list->empty += records == 0;
     list->records += records;
     if (entry != NULL && entry->number > list->last_erasure) {
         list->last_erasure = entry->number;
+        list->last_subject = subject;
+    }
+}
+
+static void note_state(struct item *item, const Strongroom__V1__ErasureQueryResponse *found)
+{
+    struct erase_list *list = item->pass->list;
+    item->page = found->page;
+    list->visible += found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
+    list->erased += found->state > STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+    list->may_read_status = found->may_read_status;
+    if (found->legacy_revision > list->legacy_revision) {
+        list->legacy_revision = found->legacy_revision;
+    }
+    if (found->request != NULL && found->request->revision > list->last_request) {
+        list->last_request = found->request->revision;
+    }
+    if (found->request != NULL && item->pass->review != NULL) {
+        progress_clear();
+        erase_print_review(item->pass->review, found->request);
     }
 }
 
@@ -141,14 +176,9 @@ static void finish(struct item *item, const void *response, const char *error)
     if (response == NULL) {
         item->pass->list->skipped += item->is_done;
     } else if (item->pass->reason == NULL) {
-        const Strongroom__V1__ErasureQueryResponse *found = response;
-        item->page = found->page;
-        item->pass->list->visible +=
-            found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
-        item->pass->list->erased +=
-            found->state > STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+        note_state(item, response);
     } else {
-        count(item->pass->list, response);
+        count(item->pass->list, item->subject, response);
     }
 }
 
@@ -202,17 +232,37 @@ static bool send_alone(const struct pass *pass, struct item *item)
     struct command_context *ctx = pass->ctx;
     Strongroom__V1__EraseRequest request = request_of(item);
     finish(item,
-           sr_remote_call(&ctx->remote, pass->method, REMOTE_IDEMPOTENT, &request.base,
+           sr_remote_call(&ctx->remote, pass->method,
+                          pass->reason == NULL ? REMOTE_READ : REMOTE_IDEMPOTENT, &request.base,
                           pass->response, NULL, &ctx->err),
            ctx->err.text);
     return item->is_done;
+}
+
+/* Prints the failure of the call for @subject, and returns the exit code. */
+static int fail_at(const struct pass *pass, const char *subject)
+{
+    const struct erase_list *list = pass->list;
+    struct command_context *ctx = pass->ctx;
+    if (strstr(ctx->err.text, sr_api_error_text(SR_API_NOT_A_SUBJECT)) != NULL) {
+        return output_failure(
+            ctx->command, EXIT_USAGE,
+            "`strongroom erase status` prints the patterns. A subject ends with a slash",
+            "no pattern matches the subject %s", subject);
+    }
+    if (list->count > 1) {
+        output_warning(
+            "stopped at %s, after %zu of %zu subjects. Fix the cause, and run the command again",
+            subject, list->changed + list->skipped, list->count);
+    }
+    return sr_remote_fail(&ctx->remote, &ctx->err);
 }
 
 static int send_all(struct pass *pass, struct item *items)
 {
     const struct erase_list *list = pass->list;
     for (size_t i = 0; i < list->count; i++) {
-        if (i % BATCH_SUBJECTS == 0) {
+        if (list->count > 1 && i % BATCH_SUBJECTS == 0) {
             size_t left = list->count - i;
             progress_show("%s %zu of %zu subjects", pass->reason == NULL ? "checked" : "changed", i,
                           list->count);
@@ -220,12 +270,10 @@ static int send_all(struct pass *pass, struct item *items)
             send_together(pass, &items[i], left < BATCH_SUBJECTS ? left : BATCH_SUBJECTS);
         }
         if (!items[i].is_done && !send_alone(pass, &items[i])) {
-            output_warning("stopped at %s, after %zu of %zu subjects. Fix the cause, and run the "
-                           "command again",
-                           items[i].subject, list->changed + list->skipped, list->count);
-            return sr_remote_fail(&pass->ctx->remote, &pass->ctx->err);
+            return fail_at(pass, items[i].subject);
         }
     }
+    progress_clear();
     return EXIT_DONE;
 }
 
@@ -237,20 +285,38 @@ static int compare_items(const void *one, const void *other)
                               : strcmp(a->subject, b->subject);
 }
 
+/* Returns an item for each subject. The caller frees them. */
+static struct item *items_of(struct pass *pass)
+{
+    struct item *items = sr_calloc(pass->list->count, sizeof(*items));
+    for (size_t i = 0; i < pass->list->count; i++) {
+        items[i] = (struct item){.pass = pass, .subject = pass->list->subjects[i]};
+    }
+    return items;
+}
+
+int erase_list_query(struct erase_list *list, struct command_context *ctx, FILE *review)
+{
+    struct pass query = {list,
+                         ctx,
+                         "/strongroom.v1.Erasure/Query",
+                         NULL,
+                         &strongroom__v1__erasure_query_response__descriptor,
+                         review};
+    SR_AUTO_PTR(sr_free) struct item *items = items_of(&query);
+    int code = send_all(&query, items);
+    qsort(items, list->count, sizeof(*items), compare_items);
+    for (size_t i = 0; i < list->count; i++) {
+        list->subjects[i] = items[i].subject;
+    }
+    return code;
+}
+
 int erase_list_send(struct erase_list *list, struct command_context *ctx, const char *method,
                     const char *reason)
 {
-    struct pass query = {list, ctx, "/strongroom.v1.Erasure/Query", NULL,
-                         &strongroom__v1__erasure_query_response__descriptor};
-    struct pass change = {list, ctx, method, reason, &strongroom__v1__erase_response__descriptor};
-    SR_AUTO_PTR(sr_free) struct item *items = sr_calloc(list->count, sizeof(*items));
-    for (size_t i = 0; i < list->count; i++) {
-        items[i].subject = list->subjects[i];
-    }
-    int code = send_all(&query, items);
-    if (code != EXIT_DONE) {
-        return code;
-    }
-    qsort(items, list->count, sizeof(*items), compare_items);
+    struct pass change = {list, ctx, method, reason, &strongroom__v1__erase_response__descriptor,
+                          NULL};
+    SR_AUTO_PTR(sr_free) struct item *items = items_of(&change);
     return send_all(&change, items);
 }

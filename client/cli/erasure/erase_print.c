@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/text.h"
@@ -54,6 +55,65 @@ json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, 
     return list;
 }
 
+static void print_escaped(FILE *out, const char *label, struct strongroom_bytes text)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
+    sr_buf_append_text(&shown, label);
+    (void)text_escape(text, false, &shown);
+    (void)fwrite(shown.data, 1, shown.size, out);
+}
+
+static void print_retention(FILE *out, uint64_t until_ms)
+{
+    char until[SR_RFC3339_CHARS];
+    if (until_ms == 0) {
+        fputs("  retention: none\n", out);
+    } else if (until_ms > sr_clock_wall_ms()) {
+        fprintf(out, "  retention: NOT ENDED, retained until %s\n",
+                sr_rfc3339_text(until_ms, until));
+    } else {
+        fprintf(out, "  retention: ended at %s\n", sr_rfc3339_text(until_ms, until));
+    }
+}
+
+static void print_details(FILE *out, const Strongroom__HiddenSubject *request)
+{
+    print_escaped(out, "  reason:    ", strongroom_text(request->reason));
+    fprintf(out, "\n  records:   %" PRIu64 " current, and all earlier versions\n",
+            request->records);
+    print_retention(out, request->retained_until_ms);
+    (void)fflush(out);
+}
+
+void erase_print_review(FILE *out, const Strongroom__HiddenSubject *request)
+{
+    print_escaped(
+        out, "erasure of ",
+        (struct strongroom_bytes){(const char *)request->subject.data, request->subject.len});
+    print_escaped(out, ", requested by ", strongroom_text(request->requester));
+    fputc('\n', out);
+    print_details(out, request);
+}
+
+void erase_print_details(json_t *object, const Strongroom__HiddenSubject *request)
+{
+    text_to_json(object, "reason", strongroom_text(request->reason));
+    json_object_set_new(object, "records", json_integer((json_int_t)request->records));
+    json_object_set_new(object, "retained_until_ms",
+                        json_integer((json_int_t)request->retained_until_ms));
+    if (!output_is_json()) {
+        print_details(stdout, request);
+    }
+}
+
+void erase_print_retention(json_t *object, uint64_t until_ms)
+{
+    json_object_set_new(object, "retained_until_ms", json_integer((json_int_t)until_ms));
+    if (!output_is_json()) {
+        print_retention(stdout, until_ms);
+    }
+}
+
 json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entry)
 {
     struct strongroom_bytes subject = {(const char *)entry->subject.data, entry->subject.len};
@@ -68,12 +128,12 @@ json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entr
         }
         (void)fflush(stdout);
     }
-    return text_to_json(json_pack("{sI sI sI sI sb sb}", "number", (json_int_t)entry->number,
-                                  "records", (json_int_t)entry->records, "revision",
-                                  (json_int_t)entry->revision, "time_ms",
-                                  (json_int_t)entry->time_ms, "had_key", entry->had_key,
-                                  "compacted", entry->compacted),
-                        "subject", subject);
+    json_t *result = json_pack("{sI sI sI sI sb sb}", "number", (json_int_t)entry->number,
+                               "records", (json_int_t)entry->records, "revision",
+                               (json_int_t)entry->revision, "time_ms", (json_int_t)entry->time_ms,
+                               "had_key", entry->had_key, "compacted", entry->compacted);
+    erase_print_retention(result, entry->retained_until_ms);
+    return text_to_json(result, "subject", subject);
 }
 
 json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canceled)
@@ -98,9 +158,40 @@ json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canc
         json_pack("{sb sI sI sI sI}", "hidden", !is_canceled, "records",
                   (json_int_t)hidden->records, "revision", (json_int_t)hidden->revision, "time_ms",
                   (json_int_t)hidden->time_ms, "due_ms", (json_int_t)hidden->due_ms);
+    if (!is_canceled) {
+        erase_print_details(result, hidden);
+    }
     result = text_to_json(result, "requester",
                           (struct strongroom_bytes){hidden->requester, strlen(hidden->requester)});
     return text_to_json(result, "subject", subject);
+}
+
+json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQueryResponse *found)
+{
+    const char *state = "none";
+    const char *meaning = "no erasure is requested";
+    if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING) {
+        state = "destroying";
+        meaning = "the records are deleted, but their key is not destroyed everywhere yet";
+    } else if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE) {
+        state = "complete";
+        meaning = "the erasure is complete; it does not cover records that were written afterward";
+    }
+    json_t *result = NULL;
+    if (found->request != NULL) {
+        state = "hidden";
+        result = erase_print_hidden(found->request, false);
+    } else {
+        result = text_to_json(json_object(), "subject", strongroom_text(subject));
+        if (!output_is_json()) {
+            text_print(strongroom_text(subject), false);
+            printf(": %s\n", meaning);
+        }
+    }
+    output_result(NULL, "%s", found->held ? "  it is under a legal hold\n" : "");
+    json_object_set_new(result, "state", json_string(state));
+    json_object_set_new(result, "held", json_boolean(found->held));
+    return result;
 }
 
 uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *status)

@@ -8,7 +8,8 @@
 #include "client/cli/core/command.h"
 #include "proto/policy.pb-c.h"
 
-/* Calls @visit for each hold, in the order of the subjects. False, with @err, if a call fails. */
+/* Calls @visit for each hold, in the order of the subjects and cases. False, with @err, if a call
+ * fails. */
 bool hold_each(struct sr_remote *remote,
                void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold), void *arg,
                struct sr_err *err);

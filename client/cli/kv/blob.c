@@ -215,10 +215,11 @@ const struct command blob_commands[] = {
                     OPTION("--stale", "read from one node, even without a quorum")),
             REMOTE_OPTIONS),
     COMMAND("blob copy", "SOURCE KEY", copy_blob, "copy a blob",
-            "Puts the blob of SOURCE at KEY, without transferring it. KEY may belong to another "
-            "subject.",
+            "Puts the blob of SOURCE at KEY, without transferring it. Both must be in the same "
+            "subject, or in none, because an erasure would miss the other key.",
             fence_options, request_id_options, REMOTE_OPTIONS),
     COMMAND("blob move", "SOURCE KEY", move_blob, "move a blob",
-            "Copies the blob and deletes SOURCE, atomically.", fence_options, request_id_options,
-            REMOTE_OPTIONS),
+            "Copies the blob and deletes SOURCE, atomically. Both must be in the same subject, or "
+            "in none.",
+            fence_options, request_id_options, REMOTE_OPTIONS),
     {0}};

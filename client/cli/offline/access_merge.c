@@ -400,7 +400,7 @@ static int make_change(struct merge *merge, const struct merge_change *change)
     if (response != NULL || is_done_already(&err)) {
         return EXIT_DONE;
     }
-    bool lacks_pattern = is_error(&err, SR_API_NOT_A_SUBJECT);
+    bool lacks_pattern = is_error(&err, SR_API_NOT_A_SUBJECT) || is_error(&err, SR_API_HOLD_PREFIX);
     if ((change->phase == MERGE_PROTECT && !lacks_pattern) ||
         (code != SR_GRPC_INVALID_ARGUMENT && code != SR_GRPC_FAILED_PRECONDITION)) {
         (void)sr_err_prefix(&err, "%.200s", text_of_change(change));

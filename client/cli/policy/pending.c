@@ -11,6 +11,7 @@
 #include "base/duration.h"
 #include "client/cli/access/witness.h"
 #include "client/cli/erasure/erase.h"
+#include "client/cli/erasure/erase_print.h"
 #include "client/cli/policy/access_changes.h"
 #include "client/cli/policy/policy.h"
 #include "client/cli/policy/purge_wait.h"
@@ -46,6 +47,17 @@ static void print_named(json_t *object, const char *field, ProtobufCBinaryData n
         printf("\n");
     }
     json_object_update_new(object, details);
+}
+
+static void print_release(json_t *object, const Strongroom__V1__HoldRequest *release)
+{
+    print_named(object, "subject", release->subject, release->reason);
+    text_to_json(object, "case", strongroom_text(release->case_name));
+    if (!output_is_json()) {
+        fputs("- the hold of the case ", stdout);
+        text_print(strongroom_text(release->case_name), false);
+        putchar('\n');
+    }
 }
 
 static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *discard)
@@ -132,10 +144,11 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
         output_result(NULL, "- the unique index %s\n", action->drop_index);
         break;
     case SR_ACTION_KIND(RELEASE_HOLD):
-        print_named(object, "subject", action->release_hold->subject, action->release_hold->reason);
+        print_release(object, action->release_hold);
         break;
     case SR_ACTION_KIND(PURGE):
         print_named(object, "key", action->purge->key, action->purge->reason);
+        erase_print_retention(object, action->purge->retained_until_ms);
         json_object_set_new(object, "decided", json_boolean(action->purge->is_decided));
         if (action->purge->is_decided) {
             output_result(NULL, "- decided, and carried out once every witness has that\n");
@@ -152,10 +165,11 @@ static void print_erasure(void *count, const Strongroom__HiddenSubject *hidden)
 {
     ++*(size_t *)count;
     json_t *id = json_stringn((const char *)hidden->subject.data, hidden->subject.len);
-    output_result(print_head(id != NULL ? id : json_string("(not UTF-8: see erase status)"),
-                             "erasure", hidden->requester,
-                             hidden->grace_period_ms - hidden->elapsed_ms),
-                  "%s", "");
+    json_t *object =
+        print_head(id != NULL ? id : json_string("(not UTF-8: see erase status)"), "erasure",
+                   hidden->requester, hidden->grace_period_ms - hidden->elapsed_ms);
+    erase_print_details(object, hidden);
+    output_result(object, "%s", "");
 }
 
 static int list(struct command_context *ctx)

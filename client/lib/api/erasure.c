@@ -48,7 +48,6 @@ static void on_hold_changed(struct call *call)
     }
 }
 
-/* A HoldRequest has the encoding of an EraseRequest. */
 static enum strongroom_code change(struct strongroom *client, const char *path, call_step *then,
                                    struct strongroom_bytes subject, const char *reason,
                                    const struct strongroom_options *options,
@@ -59,13 +58,9 @@ static enum strongroom_code change(struct strongroom *client, const char *path, 
     request.subject = binary_of(subject);
     request.reason = (char *)(uintptr_t)reason;
     if (call != NULL && (reason == NULL || options->fence != NULL)) {
-        call_fail(call, STRONGROOM_INVALID,
-                  "an erasure or a hold needs a reason, and cannot be fenced");
+        call_fail(call, STRONGROOM_INVALID, "an erasure needs a reason, and cannot be fenced");
     } else if (call != NULL) {
-        call_send(call,
-                  &(struct method){path, then == on_hold_changed
-                                             ? &strongroom__v1__policy_change_response__descriptor
-                                             : &strongroom__v1__erase_response__descriptor},
+        call_send(call, &(struct method){path, &strongroom__v1__erase_response__descriptor},
                   CALL_WRITE, &request.base, then);
     }
     return call_run(client, call, ret);
@@ -118,19 +113,42 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
     return call_run(client, call, ret);
 }
 
+static enum strongroom_code change_hold(struct strongroom *client, const char *path,
+                                        struct strongroom_bytes subject, const char *case_name,
+                                        const char *reason,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    Strongroom__V1__HoldRequest request = STRONGROOM__V1__HOLD_REQUEST__INIT;
+    request.subject = binary_of(subject);
+    request.case_name = (char *)(uintptr_t)case_name;
+    request.reason = (char *)(uintptr_t)reason;
+    if (call != NULL && (case_name == NULL || reason == NULL || options->fence != NULL)) {
+        call_fail(call, STRONGROOM_INVALID,
+                  "a hold needs a case and a reason, and cannot be fenced");
+    } else if (call != NULL) {
+        call_send(call, &(struct method){path, &strongroom__v1__policy_change_response__descriptor},
+                  CALL_WRITE, &request.base, on_hold_changed);
+    }
+    return call_run(client, call, ret);
+}
+
 enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroom_bytes subject,
-                                     const char *reason, const struct strongroom_options *options,
+                                     const char *case_name, const char *reason,
+                                     const struct strongroom_options *options,
                                      const struct strongroom_result **ret)
 {
-    return change(client, "/strongroom.v1.Policy/Hold", on_hold_changed, subject, reason, options,
-                  ret);
+    return change_hold(client, "/strongroom.v1.Policy/Hold", subject, case_name, reason, options,
+                       ret);
 }
 
 enum strongroom_code strongroom_hold_release(struct strongroom *client,
-                                             struct strongroom_bytes subject, const char *reason,
+                                             struct strongroom_bytes subject, const char *case_name,
+                                             const char *reason,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret)
 {
-    return change(client, "/strongroom.v1.Policy/ReleaseHold", on_hold_changed, subject, reason,
-                  options, ret);
+    return change_hold(client, "/strongroom.v1.Policy/ReleaseHold", subject, case_name, reason,
+                       options, ret);
 }

@@ -9,11 +9,12 @@ struct arguments {
     struct strongroom_bytes key;
     struct strongroom_bytes value;
     long long number;
-    PyObject *items;       /* a tuple: the steps of a transaction, or a query */
+    PyObject *items;       /* a tuple: the steps of a transaction, a query, or a case */
     struct handle *handle; /* that the call uses or fills */
     struct strongroom_options options;
     struct strongroom_txn *txn;    /* converted from `items` */
     struct strongroom_query query; /* likewise */
+    const char *case_name;         /* likewise, of a legal hold */
 };
 
 static void on_done(void *arg, const struct strongroom_result *result)
@@ -131,6 +132,9 @@ static bool convert_items(struct arguments *a)
         return count == 0 || PyArg_ParseTuple(a->items, "sss|s", &query->index, &query->start,
                                               &query->end, &query->value);
     }
+    if (a->operation == OP_HOLD || a->operation == OP_HOLD_RELEASE) {
+        return count == 0 || PyArg_ParseTuple(a->items, "s", &a->case_name);
+    }
     a->txn = a->operation == OP_COMMIT ? strongroom_txn_new() : NULL;
     bool is_valid = true;
     for (Py_ssize_t i = 0; is_valid && i < count; i++) {
@@ -212,9 +216,9 @@ static int start(struct strongroom *client, struct arguments *a,
     case OP_ERASE_CANCEL:
         return strongroom_erase_cancel(client, a->key, a->value.data, options, ret);
     case OP_HOLD:
-        return strongroom_hold(client, a->key, a->value.data, options, ret);
+        return strongroom_hold(client, a->key, a->case_name, a->value.data, options, ret);
     case OP_HOLD_RELEASE:
-        return strongroom_hold_release(client, a->key, a->value.data, options, ret);
+        return strongroom_hold_release(client, a->key, a->case_name, a->value.data, options, ret);
     case OP_ERASE_STATUS:
         return strongroom_erase_query(client, a->key, options, ret);
     default:

@@ -38,8 +38,9 @@ def test_history_and_erasure(strongroom_client):
     client.cancel_erasure("care/1/", "a mistake")
     assert client.erasure("care/1/").state is ErasureState.NONE
 
-    client.hold("care/held/", "case 17")
-    assert client.release_hold("care/held/", "closed") > 0 and client.erasure("care/held/").held
+    client.put("care/held/note", "{}")
+    client.hold("care/held/", "case 17", "a claim")
+    assert client.release_hold("care/held/", "case 17", "closed") > 0 and client.erasure("care/held/").held
     with pytest.raises(errors.Rejected, match="legal hold"):
         client.erase("care/held/", "requested")
 

@@ -112,8 +112,10 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     api_fill_caller(api, call, &caller);
     char author[SR_AUTHOR_CHARS];
     erase.requester = sr_author_of(call->actor, &caller, author);
-    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+    if (kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         erase.unchanged_since = request->unchanged_since;
+    }
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
     }
@@ -204,13 +206,14 @@ struct hidden_list {
 };
 
 /* Lists the subjects of @set after @after in @response. The caller frees the result. */
-static struct hidden_list *list_hidden(const struct sr_hidden_set *set, struct sr_bytes after,
+static struct hidden_list *list_hidden(const struct sr_policy *policy,
+                                       const struct sr_hidden_set *set, struct sr_bytes after,
                                        Strongroom__V1__ErasureStatusResponse *response)
 {
     struct hidden_list *list = sr_alloc(sizeof(*list));
     const struct sr_hidden_subject *next = sr_hidden_set_after(set, after);
     for (size_t i = 0; next != NULL && i < SR_HIDDEN_LISTED_MAX; i++) {
-        list->items[i] = sr_grace_period_describe(response->state, next);
+        list->items[i] = sr_grace_period_describe(response->state, policy, next);
         list->pointers[response->n_hidden++] = &list->items[i];
         next = sr_hidden_set_after(set, next->prefix);
     }
@@ -247,7 +250,8 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure_with(store, &hidden);
     SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
     response.state = state;
-    struct hidden_list *listed = list_hidden(hidden, sr_bytes_from(after), &response);
+    struct hidden_list *listed =
+        list_hidden(policy_of(api), hidden, sr_bytes_from(after), &response);
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     sr_erasure_holders(store, response.state, &holders);
     char kept[SR_ERR_TEXT_MAX] = "";
@@ -280,20 +284,34 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     sr_free(listed);
 }
 
-static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes subject)
+/* Returns NULL if @subject is not a subject. */
+static const Strongroom__SubjectPattern *pattern_of(const Strongroom__ErasureState *state,
+                                                    struct sr_bytes subject)
 {
     for (size_t i = 0;
          subject.size > 0 && subject.size <= SR_KEY_BYTES_MAX && i < state->n_patterns; i++) {
         if (sr_subject_size(state->patterns[i]->text, subject) == subject.size) {
-            return true;
+            return state->patterns[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+/* A client could try Status instead, but each denial is logged and audited. */
+static bool may_read_status(struct sr_api *api, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    if (api_identify(api, call, &caller) == SR_API_NONE &&
+        sr_access_has_role(api_access(api), caller.user, SR_ROLE_PRIVACY_OFFICER)) {
+        return true;
+    }
+    return api_policy(api)->cluster.administrators_count > 0
+               ? api_is_listed_admin(api, call)
+               : api_permits_root(api, call) == SR_API_NONE;
 }
 
 static void query(struct sr_store *store, const Strongroom__ErasureState *state,
-                  const struct sr_hidden_subject *hidden, struct sr_bytes name,
-                  Strongroom__V1__ErasureQueryResponse *ret)
+                  struct sr_bytes name, Strongroom__V1__ErasureQueryResponse *ret)
 {
     struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
     uint32_t epoch = info.erased;
@@ -304,10 +322,6 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
     ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
                               : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
-    if (hidden != NULL) {
-        ret->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
-        ret->due_ms = sr_grace_period_describe(state, hidden).due_ms;
-    }
 }
 
 static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
@@ -320,12 +334,23 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     SR_SHARED const Strongroom__ErasureState *state =
         sr_store_erasure_with(api->env->store, &hidden);
 
-    if (is_subject(state, name)) {
-        query(api->env->store, state, sr_hidden_set_find(hidden, name), name, &response);
-        api_reply(api, call, sr_store_revision(api->env->store), &response.base);
-    } else {
+    const Strongroom__SubjectPattern *pattern = pattern_of(state, name);
+    if (pattern == NULL) {
         sr_call_fail_api(call, SR_API_NOT_A_SUBJECT);
+        return;
     }
+    query(api->env->store, state, name, &response);
+    Strongroom__HiddenSubject request;
+    const struct sr_hidden_subject *found = sr_hidden_set_find(hidden, name);
+    if (found != NULL) {
+        request = sr_grace_period_describe(state, policy_of(api), found);
+        response.state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+        response.due_ms = request.due_ms;
+        response.request = &request;
+    }
+    response.legacy_revision = pattern->is_late ? pattern->revision : 0;
+    response.may_read_status = may_read_status(api, call);
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
 }
 
 /* The checked clock ignores a jump of the wall clock (decision 0078). */

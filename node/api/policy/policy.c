@@ -186,12 +186,13 @@ static void handle_list_holds(struct sr_api *api, struct sr_call *call, Protobuf
     Strongroom__V1__ListHoldsResponse response = STRONGROOM__V1__LIST_HOLDS_RESPONSE__INIT;
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(api->env->store);
     Strongroom__V1__LegalHold *page[PAGE_HOLDS];
-    const Strongroom__V1__LegalHold *next = sr_hold_set_after(
-        retention.holds, sr_bytes_from(((Strongroom__V1__ListHoldsRequest *)message)->after));
+    const Strongroom__V1__ListHoldsRequest *request = (const void *)message;
+    const Strongroom__V1__LegalHold *next =
+        sr_hold_set_next(retention.holds, sr_bytes_from(request->after), request->after_case);
     for (size_t bytes = 0; next != NULL && response.n_holds < PAGE_HOLDS && bytes < PAGE_BYTES;) {
         page[response.n_holds++] = sr_unconst(next);
         bytes += sr_hold_cost(next);
-        next = sr_hold_set_after(retention.holds, sr_bytes_from(next->subject));
+        next = sr_hold_set_next(retention.holds, sr_bytes_from(next->subject), next->case_name);
     }
     response.holds = page;
     response.more = next != NULL;

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the legal holds in a treap (base/treap.h), whose summaries have their digest and guide the
- * searches by revision. struct sr_hold_set is never defined: a set is the root of its tree.
+ * Keeps the legal holds in two levels of treaps (base/treap.h), whose summaries have their digest
+ * and guide the searches by revision:
+ *
+ *    subject ──► the tree of its cases, which is never empty
+ *    case    ──► struct element
+ *
+ * So the search for the holds on a key does not depend on the number of cases. struct sr_hold_set
+ * is never defined: a set is the root of the tree of subjects.
  */
 #include "storage/mvcc/history/hold_set.h"
 
@@ -37,7 +43,7 @@ struct subtree_summary {
 size_t sr_hold_cost(const Strongroom__V1__LegalHold *hold)
 {
     return SR_HOLD_OVERHEAD_BYTES + hold->subject.len + strlen(hold->reason) +
-           strlen(hold->requester);
+           strlen(hold->requester) + strlen(hold->case_name);
 }
 
 static uint64_t digest_of(const Strongroom__V1__LegalHold *hold)
@@ -53,8 +59,9 @@ static struct element *element_new(const Strongroom__V1__LegalHold *from)
 {
     size_t reason_size = strlen(from->reason) + 1;
     size_t requester_size = strlen(from->requester) + 1;
+    size_t case_size = strlen(from->case_name) + 1;
     struct element *element =
-        sr_alloc(sizeof(*element) + reason_size + requester_size + from->subject.len);
+        sr_alloc(sizeof(*element) + case_size + reason_size + requester_size + from->subject.len);
     Strongroom__V1__LegalHold *hold = &element->hold;
     atomic_init(&element->references, 0);
     *hold = *from;
@@ -62,7 +69,8 @@ static struct element *element_new(const Strongroom__V1__LegalHold *from)
     hold->base.unknown_fields = NULL;
     hold->reason = memcpy(element->strings, from->reason, reason_size);
     hold->requester = memcpy(element->strings + reason_size, from->requester, requester_size);
-    hold->subject.data = (uint8_t *)element->strings + reason_size + requester_size;
+    hold->case_name = memcpy(hold->requester + requester_size, from->case_name, case_size);
+    hold->subject.data = (uint8_t *)hold->case_name + case_size;
     if (from->subject.len > 0) {
         memcpy(hold->subject.data, from->subject.data, from->subject.len);
     }
@@ -103,14 +111,8 @@ static void summarize_child(struct subtree_summary *summary, const struct subtre
     }
 }
 
-static void summarize(const struct sr_treap *node, void *out)
+static void summarize_children(const struct sr_treap *node, struct subtree_summary *summary)
 {
-    const struct element *element = node->element;
-    struct subtree_summary *summary = out;
-    summary->totals = (struct sr_hold_summary){1, element->cost, element->digest};
-    summary->revision_max = element->hold.revision;
-    summary->time_ms_min = element->hold.time_ms;
-    summary->subject_size_min = element->hold.subject.len;
     for (size_t side = 0; side < 2; side++) {
         if (node->children[side] != NULL) {
             summarize_child(summary, sr_treap_summary(node->children[side]));
@@ -118,11 +120,47 @@ static void summarize(const struct sr_treap *node, void *out)
     }
 }
 
-static const struct sr_treap_type tree_type = {
+static void summarize_case(const struct sr_treap *node, void *out)
+{
+    const struct element *element = node->element;
+    struct subtree_summary *summary = out;
+    summary->totals = (struct sr_hold_summary){1, element->cost, element->digest};
+    summary->revision_max = element->hold.revision;
+    summary->time_ms_min = element->hold.time_ms;
+    summary->subject_size_min = element->hold.subject.len;
+    summarize_children(node, summary);
+}
+
+static const struct sr_treap_type cases_type = {
     .summary_size = sizeof(struct subtree_summary),
     .ref = element_ref,
     .unref = element_unref,
-    .summarize = summarize,
+    .summarize = summarize_case,
+    .random_bytes = sr_random_bytes,
+};
+
+static void cases_ref(const void *cases)
+{
+    (void)sr_treap_ref(sr_unconst(cases));
+}
+
+static void cases_unref(const void *cases)
+{
+    sr_treap_unref(&cases_type, sr_unconst(cases));
+}
+
+static void summarize_subject(const struct sr_treap *node, void *out)
+{
+    const struct sr_treap *cases = node->element;
+    memcpy(out, cases->summary, sizeof(struct subtree_summary));
+    summarize_children(node, out);
+}
+
+static const struct sr_treap_type tree_type = {
+    .summary_size = sizeof(struct subtree_summary),
+    .ref = cases_ref,
+    .unref = cases_unref,
+    .summarize = summarize_subject,
     .random_bytes = sr_random_bytes,
 };
 
@@ -136,24 +174,38 @@ void sr_hold_set_unref(struct sr_hold_set *set)
     sr_treap_unref(&tree_type, (struct sr_treap *)set);
 }
 
-/* @element is NULL to remove the hold on @subject. */
-static void replace(struct sr_hold_set **set, struct sr_bytes subject,
+/* Returns the tree of the cases that hold exactly @subject, or NULL. */
+static const struct sr_treap *cases_of(const struct sr_hold_set *set, struct sr_bytes subject)
+{
+    const struct sr_treap *node = sr_treap_node((const struct sr_treap *)set, subject);
+    return node != NULL ? node->element : NULL;
+}
+
+/* @element is NULL to remove the hold. Otherwise, @case_name is the element's own copy. */
+static void replace(struct sr_hold_set **set, struct sr_bytes subject, const char *case_name,
                     const struct element *element)
 {
     struct sr_treap *before = (struct sr_treap *)*set;
-    *set = (struct sr_hold_set *)sr_treap_with(&tree_type, before, subject, element);
+    struct sr_treap *cases = sr_treap_with(&cases_type, sr_unconst(cases_of(*set, subject)),
+                                           sr_bytes_of(case_name), element);
+    if (cases != NULL) { /* the tree borrows its key, which must outlive a removed hold */
+        const struct element *kept = cases->element;
+        subject = sr_bytes_from(kept->hold.subject);
+    }
+    *set = (struct sr_hold_set *)sr_treap_with(&tree_type, before, subject, cases);
+    sr_treap_unref(&cases_type, cases);
     sr_treap_unref(&tree_type, before);
 }
 
 void sr_hold_set_put(struct sr_hold_set **set, const Strongroom__V1__LegalHold *hold)
 {
     const struct element *element = element_new(hold);
-    replace(set, sr_bytes_from(element->hold.subject), element);
+    replace(set, sr_bytes_from(element->hold.subject), element->hold.case_name, element);
 }
 
-void sr_hold_set_remove(struct sr_hold_set **set, struct sr_bytes subject)
+void sr_hold_set_remove(struct sr_hold_set **set, struct sr_bytes subject, const char *case_name)
 {
-    replace(set, subject, NULL);
+    replace(set, subject, case_name, NULL);
 }
 
 /* ---- Finding ---- */
@@ -174,11 +226,34 @@ struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set)
     return summary != NULL ? summary->totals : (struct sr_hold_summary){0};
 }
 
-const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
-                                                 struct sr_bytes subject)
+/* The root would not do: the shape of a tree differs between members. @cases may be NULL. */
+static const Strongroom__V1__LegalHold *first_case(const struct sr_treap *cases)
 {
-    const struct sr_treap *node = sr_treap_node(tree_of(set), subject);
+    while (cases != NULL && cases->children[0] != NULL) {
+        cases = cases->children[0];
+    }
+    return cases != NULL ? cases->element : NULL;
+}
+
+const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
+                                                 struct sr_bytes subject, const char *case_name)
+{
+    const struct sr_treap *node = sr_treap_node(cases_of(set, subject), sr_bytes_of(case_name));
     return node != NULL ? node->element : NULL;
+}
+
+const Strongroom__V1__LegalHold *sr_hold_set_first(const struct sr_hold_set *set,
+                                                   struct sr_bytes subject)
+{
+    return first_case(cases_of(set, subject));
+}
+
+const Strongroom__V1__LegalHold *sr_hold_set_next(const struct sr_hold_set *set,
+                                                  struct sr_bytes subject, const char *case_name)
+{
+    const Strongroom__V1__LegalHold *next =
+        sr_treap_after(cases_of(set, subject), sr_bytes_of(case_name));
+    return next != NULL ? next : sr_hold_set_after(set, subject);
 }
 
 static size_t common_size(struct sr_bytes a, struct sr_bytes b)
@@ -197,7 +272,7 @@ const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struc
 {
     const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
     while (summary != NULL && key.size >= summary->subject_size_min) {
-        const Strongroom__V1__LegalHold *hold = sr_treap_up_to(tree_of(set), key);
+        const Strongroom__V1__LegalHold *hold = first_case(sr_treap_up_to(tree_of(set), key));
         if (hold == NULL) {
             return NULL;
         }
@@ -209,17 +284,51 @@ const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struc
     return NULL;
 }
 
+const Strongroom__V1__LegalHold *sr_hold_next_covering(const struct sr_hold_set *set,
+                                                       const Strongroom__V1__LegalHold *hold)
+{
+    struct sr_bytes subject = sr_bytes_from(hold->subject);
+    const Strongroom__V1__LegalHold *next =
+        sr_treap_after(cases_of(set, subject), sr_bytes_of(hold->case_name));
+    if (next != NULL || subject.size == 0) {
+        return next;
+    }
+    return sr_hold_of(set, (struct sr_bytes){subject.data, subject.size - 1});
+}
+
+bool sr_hold_set_has_within(const struct sr_hold_set *set, struct sr_bytes prefix)
+{
+    const Strongroom__V1__LegalHold *next = sr_hold_set_after(set, prefix);
+    return next != NULL && common_size(prefix, sr_bytes_from(next->subject)) == prefix.size;
+}
+
 bool sr_hold_set_protects(const struct sr_hold_set *set, struct sr_bytes subject)
 {
-    const Strongroom__V1__LegalHold *next = sr_hold_set_after(set, subject);
-    return sr_hold_of(set, subject) != NULL ||
-           (next != NULL && common_size(subject, sr_bytes_from(next->subject)) == subject.size);
+    return sr_hold_of(set, subject) != NULL || sr_hold_set_has_within(set, subject);
 }
 
 const Strongroom__V1__LegalHold *sr_hold_set_after(const struct sr_hold_set *set,
                                                    struct sr_bytes key)
 {
-    return sr_treap_after(tree_of(set), key);
+    return first_case(sr_treap_after(tree_of(set), key));
+}
+
+/* As sr_hold_set_subtract, for two trees of the cases of one subject. */
+static void subtract_cases(const struct sr_treap *node, const struct sr_treap *other,
+                           void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold),
+                           void *arg)
+{
+    const struct sr_treap *match = node != NULL ? sr_treap_node(other, node->key) : NULL;
+    if (match == node) {
+        return;
+    }
+    const struct element *element = node->element;
+    const struct element *other_element = match != NULL ? match->element : NULL;
+    subtract_cases(node->children[0], other, visit, arg);
+    if (other_element == NULL || other_element->digest != element->digest) {
+        visit(arg, &element->hold);
+    }
+    subtract_cases(node->children[1], other, visit, arg);
 }
 
 void sr_hold_set_subtract(const struct sr_hold_set *set, const struct sr_hold_set *other,
@@ -231,13 +340,17 @@ void sr_hold_set_subtract(const struct sr_hold_set *set, const struct sr_hold_se
     if (match == node) { /* both have this subtree, or it is empty */
         return;
     }
-    const struct element *element = node->element;
-    const struct element *other_element = match != NULL ? match->element : NULL;
     sr_hold_set_subtract(child_of(set, 0), other, visit, arg);
-    if (other_element == NULL || other_element->digest != element->digest) {
-        visit(arg, &element->hold);
-    }
+    subtract_cases(node->element, match != NULL ? match->element : NULL, visit, arg);
     sr_hold_set_subtract(child_of(set, 1), other, visit, arg);
+}
+
+/* Summarizes the holds on the subject at the root of @set, which is not empty. They all have the
+ * same revision, because a new hold gets that of the others (sr_retention_hold). */
+static const struct subtree_summary *root_summary(const struct sr_hold_set *set)
+{
+    const struct sr_treap *cases = tree_of(set)->element;
+    return (const void *)cases->summary;
 }
 
 int64_t sr_hold_set_latest_by(const struct sr_hold_set *set, uint64_t time_ms, int64_t revision)
@@ -246,9 +359,9 @@ int64_t sr_hold_set_latest_by(const struct sr_hold_set *set, uint64_t time_ms, i
     if (summary == NULL || summary->revision_max <= revision || summary->time_ms_min > time_ms) {
         return revision;
     }
-    const Strongroom__V1__LegalHold *hold = tree_of(set)->element;
-    if (hold->time_ms <= time_ms && hold->revision > revision) {
-        revision = hold->revision;
+    const struct subtree_summary *root = root_summary(set);
+    if (root->time_ms_min <= time_ms && root->revision_max > revision) {
+        revision = root->revision_max;
     }
     revision = sr_hold_set_latest_by(child_of(set, 1), time_ms, revision);
     return sr_hold_set_latest_by(child_of(set, 0), time_ms, revision);
@@ -260,9 +373,8 @@ bool sr_hold_set_overlaps(const struct sr_hold_set *set, struct sr_bytes keys, i
     if (summary == NULL || summary->revision_max <= revision) {
         return false;
     }
-    const Strongroom__V1__LegalHold *hold = tree_of(set)->element;
-    return (hold->revision > revision &&
-            sr_key_patterns_overlap(keys, sr_bytes_from(hold->subject))) ||
+    return (root_summary(set)->revision_max > revision &&
+            sr_key_patterns_overlap(keys, tree_of(set)->key)) ||
            sr_hold_set_overlaps(child_of(set, 0), keys, revision) ||
            sr_hold_set_overlaps(child_of(set, 1), keys, revision);
 }

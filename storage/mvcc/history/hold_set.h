@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Orders the legal holds by their subjects (decision 0207). On disk, a hold is only its control
- * row; a set is the index of those rows in memory (hold_rows.h).
+ * Orders the legal holds by their subjects, and then by their cases (decisions 0207 and 0224). On
+ * disk, a hold is only its control row; a set is the index of those rows in memory (hold_rows.h).
  *
- * One subject can be a prefix of another: two histories can add subject patterns that overlap, and
- * a takeover keeps the holds of both.
+ * Here, the subject of a hold is its field `subject`, which can also be a prefix of subjects. So
+ * holds can be nested.
  *
  * Sets are immutable and reference-counted, so any thread may use them. NULL is the empty set. An
  * operation takes logarithmic time, unless noted otherwise. A hold that a function returns is
@@ -34,17 +34,29 @@ SR_DEFINE_AUTO_PTR(sr_hold_set_unref, struct sr_hold_set *);
 
 /* These replace the reference in @set. Other references still see the earlier set. */
 
-/* Adds a copy of @hold, in place of any hold on the same subject. */
+/* Adds a copy of @hold, in place of any hold with the same subject and case. */
 void sr_hold_set_put(struct sr_hold_set **set, const Strongroom__V1__LegalHold *hold);
-void sr_hold_set_remove(struct sr_hold_set **set, struct sr_bytes subject);
+void sr_hold_set_remove(struct sr_hold_set **set, struct sr_bytes subject, const char *case_name);
 
 struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set);
-/* Returns the hold on exactly @subject, or NULL. */
+/* Returns the hold of @case_name on exactly @subject, or NULL. */
 const Strongroom__V1__LegalHold *sr_hold_set_get(const struct sr_hold_set *set,
-                                                 struct sr_bytes subject);
-/* Returns the hold with the longest subject that is a prefix of @key, or NULL. This takes at most
- * one search for each byte of @key, and only one if all subjects have the same size. */
+                                                 struct sr_bytes subject, const char *case_name);
+/* Returns the first hold on exactly @subject, or NULL. */
+const Strongroom__V1__LegalHold *sr_hold_set_first(const struct sr_hold_set *set,
+                                                   struct sr_bytes subject);
+/* Returns the first hold that sorts after that of @case_name on @subject, or NULL. */
+const Strongroom__V1__LegalHold *sr_hold_set_next(const struct sr_hold_set *set,
+                                                  struct sr_bytes subject, const char *case_name);
+/* Returns the first hold with the longest subject that is a prefix of @key, or NULL. This takes at
+ * most one search for each byte of @key, and only one if all subjects have the same size. */
 const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struct sr_bytes key);
+/* Continues sr_hold_of after @hold: with its subject's other cases, and then with shorter subjects.
+ * Returns NULL after the last. */
+const Strongroom__V1__LegalHold *sr_hold_next_covering(const struct sr_hold_set *set,
+                                                       const Strongroom__V1__LegalHold *hold);
+/* Whether the subject of a hold begins with @prefix, and is longer. */
+bool sr_hold_set_has_within(const struct sr_hold_set *set, struct sr_bytes prefix);
 /* Whether a hold covers any key that begins with @subject, which then must not be erased. */
 bool sr_hold_set_protects(const struct sr_hold_set *set, struct sr_bytes subject);
 /* Returns the first hold whose subject sorts after @key, or NULL. */

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/rfc3339.h"
 #include "proto/message.h"
 #include "storage/audit/index.h"
 #include "storage/audit/key_list.h"
@@ -78,6 +79,7 @@ void sr_audit_before(struct sr_store *store)
     audit->is_enabled = has_cached_flag(store, SR_AUDIT_ENABLED);
     audit->is_authenticated = sr_users_auth_enabled(store);
     audit->skip_entry = false;
+    audit->has_erasure = false;
     sr_audit_description_clear(&audit->description);
 }
 
@@ -220,6 +222,17 @@ static void fill_attribution(const Strongroom__Command *command, struct sr_bytes
     fields[SR_AUDIT_CORRELATION_ID] = id.size > 0 ? id : sr_attribution_get(packed, SR_TRACEPARENT);
 }
 
+void sr_audit_describe_destruction(struct sr_audit_description *description,
+                                   struct sr_audit_destruction destruction, uint64_t now_ms)
+{
+    char until[SR_RFC3339_CHARS];
+    sr_audit_detail(description, "records", "%" PRIu64, destruction.records);
+    if (destruction.retained_until_ms > now_ms) {
+        sr_audit_detail(description, "retained_until", "%s",
+                        sr_rfc3339_text(destruction.retained_until_ms, until));
+    }
+}
+
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
@@ -239,6 +252,11 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     if (audit->is_authenticated != sr_users_auth_enabled(store)) {
         describe_command(&audit->description, command, error);
         sr_audit_detail(&audit->description, "was_authenticated", "%d", audit->is_authenticated);
+    }
+    /* A promotion repeats many erasures, which have entries of their own. */
+    if (audit->has_erasure && command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
+        describe_command(&audit->description, command, error);
+        sr_audit_describe_destruction(&audit->description, audit->erasure, command->wall_ms);
     }
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
     struct sr_reader client = sr_reader_of(command->client.data, command->client.len);

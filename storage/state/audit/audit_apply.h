@@ -14,8 +14,20 @@
 /* Cached fields of the audit state. */
 enum { SR_AUDIT_ENABLED, SR_AUDIT_RESTORED };
 
+/* What an erasure or a purge destroys. */
+struct sr_audit_destruction {
+    uint64_t records;
+    uint64_t retained_until_ms; /* the end of their retention period; 0: they have none */
+};
+
+/* Adds the detail `records`, and `retained_until` if that is after @now_ms. */
+void sr_audit_describe_destruction(struct sr_audit_description *description,
+                                   struct sr_audit_destruction destruction, uint64_t now_ms);
+
 /* Zero-initialize before use. */
 struct sr_audit_context {
+    bool has_erasure; /* the command has requested or carried out this erasure */
+    struct sr_audit_destruction erasure;
     bool is_enabled;       /* before the command */
     bool is_authenticated; /* authentication was enabled before the command */
     bool skip_entry;       /* the command gets no entry: it has one already, or changes nothing */

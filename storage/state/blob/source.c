@@ -6,6 +6,7 @@
 
 #include "proto/message.h"
 #include "storage/erasure/subject_cipher.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
 
 /* Gets the version of the blob to copy, or of the open upload. It is zeroed if there is none. */
@@ -117,6 +118,15 @@ int sr_blob_resolve(struct sr_store *store, const Strongroom__Command *command, 
     return *ret_error == SR_API_NONE ? SR_OK : SR_INVALID;
 }
 
+/* A copy shares the blob's key with each version of its source, also in backups. The erasure of one
+ * subject would leave that key readable through the other record (decision 0225). */
+static bool changes_subject(const struct sr_view *view, const Etcdserverpb__PutRequest *put)
+{
+    return put->blob->copy.len > 0 &&
+           !sr_bytes_equal(sr_view_subject(view, sr_bytes_from(put->blob->copy)),
+                           sr_view_subject(view, sr_bytes_from(put->key)));
+}
+
 int sr_blob_check(struct sr_view *view, const Etcdserverpb__PutRequest *put,
                   enum sr_api_error *ret_error, struct sr_err *err)
 {
@@ -127,6 +137,10 @@ int sr_blob_check(struct sr_view *view, const Etcdserverpb__PutRequest *put,
     if (source->id.len != SR_BLOB_ID_BYTES ||
         put->value.len > SR_BLOB_VALUE_BYTES_MAX + SR_SUBJECT_OVERHEAD_BYTES) {
         *ret_error = SR_API_BLOB_SOURCE;
+        return SR_OK;
+    }
+    if (changes_subject(view, put)) {
+        *ret_error = SR_API_BLOB_OTHER_SUBJECT;
         return SR_OK;
     }
     struct sr_version version;

@@ -231,6 +231,7 @@ static void describe_value(const Strongroom__ControlValue *value,
         sr_audit_detail(description, "version", "%" PRIu64, value->policy->version);
         break;
     case SR_CONTROL_KIND(HOLD):
+        sr_audit_detail_text(description, "case_name", value->hold->case_name);
         sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
                                  sr_bytes_from(value->hold->subject));
         break;
@@ -287,7 +288,8 @@ static int set_retained_from(struct sr_control_install *install, struct sr_contr
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
     const Strongroom__V1__LegalHold *hold =
-        sr_hold_set_get(sr_control_current_holds(install), sr_bytes_from(value->hold->subject));
+        sr_hold_set_get(sr_control_current_holds(install), sr_bytes_from(value->hold->subject),
+                        value->hold->case_name);
     sr_check(hold != NULL);
     row->retained_from = hold->revision;
     return SR_OK;

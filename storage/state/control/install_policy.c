@@ -118,9 +118,11 @@ static void release_if_removed(void *arg, const Strongroom__V1__LegalHold *hold)
 {
     const struct hold_editor *editor = arg;
     struct sr_bytes subject = sr_bytes_from(hold->subject);
-    const struct sr_control_row *row = find_newer(editor->install, SR_CONTROL_KIND(HOLD), subject);
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_hold_id(hold->subject, hold->case_name, id);
+    const struct sr_control_row *row = sr_control_index_find(&editor->install->newer, id);
     if (row != NULL && row->value.size == 0) {
-        sr_retention_release(editor->edit, editor->next, subject);
+        sr_retention_release(editor->edit, editor->next, subject, hold->case_name);
     }
 }
 
@@ -137,8 +139,6 @@ static int install_holds(struct sr_control_install *install, struct sr_err *err)
     SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
     Strongroom__V1__PolicyState next = *old;
     SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = sr_retention_edit_of(store);
-    sr_hold_set_subtract(sr_control_current_holds(install), NULL, release_if_removed,
-                         &(struct hold_editor){install, &next, &edit});
     for (size_t i = 0; i < rows.count; i++) {
         Strongroom__ControlValue *value = NULL;
         if (rows.list[i].value.size > 0) {
@@ -147,6 +147,9 @@ static int install_holds(struct sr_control_install *install, struct sr_err *err)
             sr_retention_hold(&edit, &next, *value->hold, store->apply.compact_revision);
         }
     }
+    /* Releases come last, so that a new case gets the history that a closed one has retained. */
+    sr_hold_set_subtract(sr_control_current_holds(install), NULL, release_if_removed,
+                         &(struct hold_editor){install, &next, &edit});
     return sr_policy_state_install_holds(store, next, edit.holds, err);
 }
 
@@ -212,12 +215,13 @@ static bool still_applies(const struct sr_control_install *install,
                           const Strongroom__V1__PendingAction *action)
 {
     const struct sr_control_index *rows = &install->merged;
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(POLICY), (struct sr_bytes){0});
     case SR_ACTION_KIND(RELEASE_HOLD):
-        return sr_control_has_parent(rows, row, SR_CONTROL_KIND(HOLD),
-                                     sr_bytes_from(action->release_hold->subject));
+        sr_hold_append_name(action->release_hold->subject, action->release_hold->case_name, &name);
+        return sr_control_has_parent(rows, row, SR_CONTROL_KIND(HOLD), sr_buf_bytes(&name));
     case SR_ACTION_KIND(REINSTATE):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(REVOKED_IDENTITY),
                                      sr_bytes_of(action->reinstate->name));

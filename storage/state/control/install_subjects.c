@@ -105,6 +105,9 @@ static int hide(struct sr_control_install *install, const Strongroom__HiddenSubj
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, sr_bytes_from(hidden->subject));
     request.message.requester = hidden->requester;
+    if (hidden->reason[0] != 0) {
+        request.message.reason = hidden->reason;
+    }
     /* With 0, the subject would be erased at once. */
     request.message.grace_period_ms = hidden->grace_period_ms > 0 ? hidden->grace_period_ms : 1;
     request.message.checked_ms = install->origin->time_ms;
@@ -213,23 +216,14 @@ static int add_pattern(struct sr_control_install *install, const struct sr_contr
 
 /* ---- Holds ---- */
 
-/* Returns the hold on the subject of @row, or NULL. Both rows end with the subject's ID. */
+/* Returns the row of @hold in @index, or NULL if that has none or a tombstone. */
 static const struct sr_control_row *find_hold(const struct sr_control_index *index,
-                                              const struct sr_control_row *row)
+                                              const Strongroom__V1__LegalHold *hold)
 {
-    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(HOLD)};
-    memcpy(id + 1, row->id + 1, SR_SUBJECT_ID_BYTES);
-    const struct sr_control_row *hold = sr_control_index_find(index, id);
-    return hold != NULL && hold->value.size > 0 ? hold : NULL;
-}
-
-/* A cluster with an overlapping pattern can have held a part of the subject @prefix, or more than
- * it. That hold has another ID than @row. @prefix may be empty. */
-static bool is_held_by_other_pattern(const struct sr_control_install *install,
-                                     const struct sr_control_row *row, struct sr_bytes prefix)
-{
-    return prefix.size > 0 && find_hold(&install->merged, row) == NULL &&
-           sr_hold_set_protects(sr_control_current_holds(install), prefix);
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_hold_id(hold->subject, hold->case_name, id);
+    const struct sr_control_row *row = sr_control_index_find(index, id);
+    return row != NULL && row->value.size > 0 ? row : NULL;
 }
 
 /* The audit log has the merged row, and must also show that it has had no effect. */
@@ -245,36 +239,63 @@ static int keep_held(struct sr_control_install *install, struct sr_bytes subject
 }
 
 /* A person can return after an erasure and then get a hold, which is no reason to revive the erased
- * records. The hold's epoch shows that. It is missing once the erased subject has been removed from
- * the table, and then the order of the stamps does, if one cluster has made both. */
+ * records. The hold's epoch shows that. It is missing for a prefix, and once the erased subject has
+ * been removed from the table. Then the order of the stamps does, if one cluster has made both. */
 static bool follows_erasure(const struct sr_control_install *install,
-                            const struct sr_control_row *hold,
-                            const Strongroom__ControlValue *value,
+                            const Strongroom__V1__LegalHold *hold,
                             const struct sr_control_row *erasure)
 {
-    return value->hold->erased_epoch > info_of(install, erasure).erased ||
-           (hold->stamp.cluster_id == erasure->stamp.cluster_id &&
-            hold->stamp.index > erasure->stamp.index);
+    const struct sr_control_row *row = find_hold(&install->merged, hold);
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(SR_CONTROL_KIND(ERASURE), sr_bytes_from(hold->subject), id);
+    bool is_same_subject = memcmp(id, erasure->id, sizeof(id)) == 0;
+    return (is_same_subject && hold->erased_epoch > info_of(install, erasure).erased) ||
+           (row != NULL && row->stamp.cluster_id == erasure->stamp.cluster_id &&
+            row->stamp.index > erasure->stamp.index);
 }
 
-/* Sets @ret to whether a hold prevents the erasure @row.
+/* Whether @hold, which covers the subject of @erasure, prevents it.
  *
  * A hold that follows the erasure can have replaced the store's own, which covers the records here.
  * That one still counts, unless the erasing cluster had placed it, and so must have released it. */
-static int is_prevented(struct sr_control_install *install, const struct sr_control_row *row,
-                        bool *ret, struct sr_err *err)
+static bool prevents(const struct sr_control_install *install,
+                     const Strongroom__V1__LegalHold *hold, const struct sr_control_row *erasure)
 {
-    const struct sr_control_row *hold = find_hold(&install->merged, row);
-    const struct sr_control_row *own = find_hold(&install->own, row);
-    Strongroom__ControlValue *value = NULL;
-    *ret = false;
-    if (hold != NULL) {
-        sr_arena_reset(&install->arena);
-        SR_TRY(sr_control_value_unpack(hold, &install->arena, &value, err));
-        *ret = !follows_erasure(install, hold, value, row) ||
-               (own != NULL && own->stamp.cluster_id != row->stamp.cluster_id);
+    const struct sr_control_row *own = find_hold(&install->own, hold);
+    return !follows_erasure(install, hold, erasure) ||
+           (own != NULL && own->stamp.cluster_id != erasure->stamp.cluster_id);
+}
+
+/* Whether any hold prevents the @erasure of @subject. A cluster with an overlapping pattern can
+ * have held a part of it. */
+static bool is_prevented(const struct sr_control_install *install,
+                         const struct sr_control_row *erasure, struct sr_bytes subject)
+{
+    const struct sr_hold_set *holds = sr_control_current_holds(install);
+    const Strongroom__V1__LegalHold *hold = sr_hold_of(holds, subject);
+    while (hold != NULL && !prevents(install, hold, erasure)) {
+        hold = sr_hold_next_covering(holds, hold);
     }
-    return SR_OK;
+    return hold != NULL || sr_hold_set_has_within(holds, subject);
+}
+
+/* Sets @is_held for each of the newer @erasures that is prevented, and whose subject a hold names.
+ * An erasure has only an ID, so only a hold can supply the name of a subject without records. */
+static void mark_held(const struct sr_control_install *install, struct sr_control_rows erasures,
+                      bool *is_held)
+{
+    const struct sr_hold_set *holds = sr_control_current_holds(install);
+    struct sr_bytes subject = {0};
+    const Strongroom__V1__LegalHold *hold = NULL;
+    while (erasures.count > 0 && (hold = sr_hold_set_after(holds, subject)) != NULL) {
+        uint8_t id[SR_CONTROL_ID_BYTES];
+        subject = sr_bytes_from(hold->subject);
+        sr_control_id(SR_CONTROL_KIND(ERASURE), subject, id);
+        const struct sr_control_row *erasure = sr_control_index_find(&install->newer, id);
+        if (erasure != NULL) {
+            is_held[erasure - erasures.list] = is_prevented(install, erasure, subject);
+        }
+    }
 }
 
 /* ---- Erasures ---- */
@@ -380,14 +401,11 @@ static bool is_subject(const struct sr_control_install *install, struct sr_bytes
 }
 
 /* @prefix is as for erase. @is_held stays set if it is, because a subject comes here again without
- * its prefix, and only the prefix shows a hold on a part of it. */
+ * its prefix, and only the prefix shows a hold on more or less than the subject. */
 static int erase_unless_held(struct sr_control_install *install, const struct sr_control_row *row,
                              struct sr_bytes prefix, bool *is_held, struct sr_err *err)
 {
-    *is_held = *is_held || is_held_by_other_pattern(install, row, prefix);
-    if (!*is_held) {
-        SR_TRY(is_prevented(install, row, is_held, err));
-    }
+    *is_held = *is_held || (prefix.size > 0 && is_prevented(install, row, prefix));
     if (!*is_held) {
         return is_over_budget(install)
                    ? sr_control_install_omit(install, SR_LIMIT, "erasure", prefix, err)
@@ -404,6 +422,7 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
     SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
     SR_AUTO_PTR(sr_free) bool *is_held = sr_calloc(rows.count + 1, sizeof(*is_held)); /* by row */
     uint8_t id[SR_CONTROL_ID_BYTES];
+    mark_held(install, rows, is_held);
     SR_TRY(install->command == NULL ? sr_control_find_erased(install, keys, &found, err) : SR_OK);
     struct sr_bytes prefixes = install->command == NULL
                                    ? sr_buf_bytes(&found)
@@ -464,12 +483,10 @@ static int install_hidden(struct sr_control_install *install, const struct sr_co
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
     const Strongroom__HiddenSubject *request = value->hidden->request;
-    if (find_hold(&install->merged, row) != NULL || !has_pattern(install, value->hidden->pattern) ||
+    if (sr_hold_set_protects(sr_control_current_holds(install), sr_bytes_from(request->subject)) ||
+        !has_pattern(install, value->hidden->pattern) ||
         (info.is_hidden && is_same_request(install, info.row, request))) {
         return SR_OK;
-    }
-    if (is_held_by_other_pattern(install, row, sr_bytes_from(request->subject))) {
-        return keep_held(install, sr_bytes_from(request->subject), err);
     }
     /* Once for both steps, or a subject that is hidden in both histories could become visible. */
     if (is_over_budget(install)) {
@@ -525,6 +542,31 @@ int sr_control_install_subjects(struct sr_control_install *install, struct sr_ke
     return install_hidden_rows(install, keys, false, err);
 }
 
+/* Drops the newer requests that install_hidden has skipped for a hold on more or less than their
+ * subject. Otherwise, a later takeover would hide the subject after the release. */
+static int drop_covered_requests(struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(HIDDEN));
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct sr_control_row *row = &rows.list[i];
+        Strongroom__ControlValue *value = NULL;
+        if (row->value.size == 0 || info_of(install, row).is_hidden) {
+            continue;
+        }
+        sr_arena_reset(&install->arena);
+        SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+        struct sr_bytes subject = sr_bytes_from(value->hidden->request->subject);
+        const struct sr_hold_set *holds = sr_control_current_holds(install);
+        if (sr_hold_set_first(holds, subject) == NULL && sr_hold_set_protects(holds, subject)) {
+            sr_control_stamp_hidden(install->store, row->id + 1, NULL, NULL);
+            SR_TRY(keep_held(install, subject, err));
+            SR_TRY(sr_control_install_flush_if_full(install, err));
+        }
+    }
+    return SR_OK;
+}
+
 int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_hold_set_unref)
@@ -547,5 +589,5 @@ int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_
             SR_TRY(keep_held(install, subject, err));
         }
     }
-    return SR_OK;
+    return drop_covered_requests(install, err);
 }

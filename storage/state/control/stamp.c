@@ -109,8 +109,8 @@ static void stamp_released(void *arg, const Strongroom__V1__LegalHold *hold)
 {
     const struct hold_change *change = arg;
     uint8_t id[SR_CONTROL_ID_BYTES];
-    if (sr_hold_set_get(change->after, sr_bytes_from(hold->subject)) == NULL) {
-        sr_control_id(SR_CONTROL_KIND(HOLD), sr_bytes_from(hold->subject), id);
+    if (sr_hold_set_get(change->after, sr_bytes_from(hold->subject), hold->case_name) == NULL) {
+        sr_control_hold_id(hold->subject, hold->case_name, id);
         put_stamped(change->store, id, (struct sr_bytes){0});
     }
 }

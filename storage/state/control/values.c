@@ -27,6 +27,14 @@ void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name
     memcpy(ret + 1, digest, SR_CONTROL_ID_BYTES - 1);
 }
 
+void sr_control_hold_id(ProtobufCBinaryData subject, const char *case_name,
+                        uint8_t ret[SR_CONTROL_ID_BYTES])
+{
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+    sr_hold_append_name(subject, case_name, &name);
+    sr_control_id(SR_CONTROL_KIND(HOLD), sr_buf_bytes(&name), ret);
+}
+
 void sr_control_key_id(struct sr_bytes key, uint8_t ret[SR_CONTROL_KEY_ID_BYTES])
 {
     uint8_t id[SR_CONTROL_ID_BYTES];
@@ -105,7 +113,7 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
         sr_buf_append_u32(name, (uint32_t)value->rule->rule->kind);
         return true;
     case SR_CONTROL_KIND(HOLD):
-        sr_buf_append(name, value->hold->subject.data, value->hold->subject.len);
+        sr_hold_append_name(value->hold->subject, value->hold->case_name, name);
         return true;
     case SR_CONTROL_KIND(REVOKED_IDENTITY):
         sr_buf_append_text(name, value->revoked_identity->name);
@@ -162,6 +170,7 @@ Strongroom__HiddenSubject sr_control_request_of(const struct sr_hidden_subject *
     request.subject = sr_binary_from(hidden->prefix);
     request.time_ms = hidden->time_ms;
     request.requester = sr_unconst(hidden->requester);
+    request.reason = sr_unconst(hidden->reason);
     request.grace_period_ms = hidden->grace_period_ms;
     return request;
 }
@@ -372,7 +381,7 @@ void sr_control_list_hold(const Strongroom__V1__LegalHold *hold, struct sr_buf *
     Strongroom__ControlValue value = SR_CONTROL_VALUE(HOLD, hold, &portable);
     struct sr_control_row row = {.value = sr_message_append(&packed, &value.base),
                                  .retained_from = hold->revision};
-    sr_control_id(SR_CONTROL_KIND(HOLD), sr_bytes_from(hold->subject), row.id);
+    sr_control_hold_id(hold->subject, hold->case_name, row.id);
     sr_control_row_pack(&row, out);
 }
 

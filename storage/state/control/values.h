@@ -29,6 +29,9 @@
 /* Computes the ID of the row of @kind with @name. That of a subject ends with the subject's ID. */
 void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name,
                    uint8_t ret[SR_CONTROL_ID_BYTES]);
+/* Computes the ID of the row of the hold of @case_name on @subject. */
+void sr_control_hold_id(ProtobufCBinaryData subject, const char *case_name,
+                        uint8_t ret[SR_CONTROL_ID_BYTES]);
 /* Computes ControlPurge.key_id. */
 void sr_control_key_id(struct sr_bytes key, uint8_t ret[SR_CONTROL_KEY_ID_BYTES]);
 /* Lists the row that has @value, which must not be an erasure. */

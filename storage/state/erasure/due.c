@@ -32,6 +32,8 @@ enum {
 #define CANCELLATION_KEY_BYTES 32
 /* Bounds the work for one key. Earlier cancellations count as writes. */
 #define CANCELLATIONS_MAX 64
+/* Likewise for all keys of the subject of one command. */
+#define CANCELLATIONS_WORK_MAX 100000
 
 struct page {
     struct sr_view *view;
@@ -80,24 +82,88 @@ static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct s
     return SR_OK;
 }
 
-/* Raises page->last_write_ms to the last write of @key, whose newest version is @version. */
-static int note_write(struct page *page, struct sr_bytes key, struct sr_version version,
+/* Raises @last_write_ms to the last write of @key, whose newest version is @version. Looks behind
+ * at most @cancellations_max cancellations, and spends @work on each. */
+static int note_write(struct sr_view *view, struct sr_bytes key, struct sr_version version,
+                      int cancellations_max, struct sr_work *work, uint64_t *last_write_ms,
                       struct sr_err *err)
 {
-    int status = version.tombstone ? sr_view_check_retained(page->view, key, &version, err) : SR_OK;
+    int status = version.tombstone ? sr_view_check_retained(view, key, &version, err) : SR_OK;
     if (status == SR_NOT_FOUND) { /* other members may have removed it already */
         return SR_OK;
     }
-    for (int i = 0; status == SR_OK && i < CANCELLATIONS_MAX && version.version > 1 &&
-                    version.time_ms > page->last_write_ms;
+    for (int i = 0; status == SR_OK && i < cancellations_max && version.version > 1 &&
+                    version.time_ms > *last_write_ms;
          i++) {
-        sr_work_spend(&page->work, sr_key_weight(key));
-        status = undo_cancellation(page->view, key, &version, err);
+        sr_work_spend(work, sr_key_weight(key));
+        status = undo_cancellation(view, key, &version, err);
     }
-    if (version.time_ms > page->last_write_ms) {
-        page->last_write_ms = version.time_ms;
+    if (version.time_ms > *last_write_ms) {
+        *last_write_ms = version.time_ms;
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
+                      struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    struct sr_work work = {.left = CANCELLATIONS_WORK_MAX};
+    struct sr_bytes key;
+    struct sr_version version;
+    int64_t erased;
+    *ret_ms = 0;
+    SR_TRY(sr_view_last_purge(view, keys->begin, INT64_MAX, &erased, err));
+    SR_TRY(sr_scan_open(view, keys, INT64_MAX, NULL, &scan, err));
+    sr_scan_include_compacted(scan);
+    int status = SR_OK;
+    while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
+        if (version.time_ms > *ret_ms && (!version.tombstone || version.mod_revision > erased)) {
+            SR_TRY(note_write(view, key, version, work.left > 0 ? CANCELLATIONS_MAX : 0, &work,
+                              ret_ms, err));
+        }
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subject)
+{
+    uint64_t period_ms = 0;
+    for (unsigned i = 0; policy != NULL && i < policy->storage.retention_count; i++) {
+        const struct sr_retention_rule *rule = &policy->storage.retention[i];
+        if (rule->period_ms > period_ms &&
+            sr_key_patterns_overlap(sr_bytes_of(rule->keys), subject)) {
+            period_ms = rule->period_ms;
+        }
+    }
+    return period_ms;
+}
+
+/* Returns the longest period of the patterns that match @key, or 0. */
+static uint64_t record_period(const struct sr_policy *policy, struct sr_bytes key)
+{
+    uint64_t period_ms = 0;
+    for (unsigned i = 0; policy != NULL && i < policy->storage.retention_count; i++) {
+        const struct sr_retention_rule *rule = &policy->storage.retention[i];
+        if (rule->period_ms > period_ms && sr_subject_size(rule->keys, key) > 0) {
+            period_ms = rule->period_ms;
+        }
+    }
+    return period_ms;
+}
+
+uint64_t sr_subject_retained_until(const struct sr_policy *policy, struct sr_bytes subject,
+                                   uint64_t last_write_ms)
+{
+    uint64_t period_ms = sr_subject_period(policy, subject);
+    return period_ms > 0 && last_write_ms > 0 ? last_write_ms + period_ms : 0;
+}
+
+uint64_t sr_record_retained_until(const struct sr_policy *policy, struct sr_bytes key,
+                                  uint64_t last_write_ms)
+{
+    uint64_t period_ms = record_period(policy, key);
+    return period_ms > 0 && last_write_ms > 0 ? last_write_ms + period_ms : 0;
 }
 
 static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_bytes key)
@@ -114,16 +180,8 @@ static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_byte
 static uint64_t deadline_of(const struct page *page, struct sr_bytes subject)
 {
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(page->view);
-    uint64_t period_ms = 0;
-    bool is_covered = false;
-    for (unsigned i = 0; i < page->policy->storage.retention_count; i++) {
-        const struct sr_retention_rule *rule = &page->policy->storage.retention[i];
-        is_covered |= sr_subject_size(rule->keys, subject) > 0;
-        if (rule->period_ms > period_ms &&
-            sr_key_patterns_overlap(sr_bytes_of(rule->keys), subject)) {
-            period_ms = rule->period_ms;
-        }
-    }
+    uint64_t period_ms = sr_subject_period(page->policy, subject);
+    bool is_covered = record_period(page->policy, subject) > 0;
     return is_covered && period_ms < page->now_ms && !sr_hold_set_protects(retention.holds, subject)
                ? page->now_ms - period_ms
                : 0;
@@ -163,7 +221,8 @@ static int check_subject(struct page *page, struct sr_bytes subject, struct sr_s
         struct sr_version version;
         status = sr_scan_step(scan, &page->work, &key, &version, err);
         if (status == SR_OK && (!version.tombstone || version.mod_revision > erased)) {
-            SR_TRY(note_write(page, key, version, err));
+            SR_TRY(note_write(page->view, key, version, CANCELLATIONS_MAX, &page->work,
+                              &page->last_write_ms, err));
         }
     }
     if (status == SR_NOT_FOUND && page->last_write_ms > 0) {

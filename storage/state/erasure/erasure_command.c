@@ -15,6 +15,7 @@
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/apply_internal.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/due.h"
@@ -131,7 +132,8 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
 
 static void reply_hidden(const struct step *step, const struct sr_hidden_subject *hidden)
 {
-    Strongroom__HiddenSubject message = sr_grace_period_describe(&step->builder->state, hidden);
+    Strongroom__HiddenSubject message = sr_grace_period_describe(
+        &step->builder->state, sr_policy_current(step->change.store), hidden);
     reply_with(step, RESPONSE_HIDDEN, &message.base);
 }
 
@@ -155,6 +157,31 @@ static const char *pattern_of(const struct step *step)
     return pattern != NULL ? pattern->text : "";
 }
 
+/* Finds the start of the subject's retention period, before the step rewrites or deletes its
+ * records. Without a period, the scan is skipped, and one that is added later counts from now. */
+static int find_last_write(const struct step *step, uint64_t *ret_ms, struct sr_err *err)
+{
+    *ret_ms = step->hidden != NULL ? step->hidden->last_write_ms : step->wall_ms;
+    if (step->hidden != NULL ||
+        sr_subject_period(sr_policy_current(step->change.store), step->keys.begin) == 0) {
+        return SR_OK;
+    }
+    return sr_due_last_write(step->change.view, &step->keys, ret_ms, err);
+}
+
+static uint64_t retained_until(const struct step *step, uint64_t last_write_ms)
+{
+    return sr_subject_retained_until(sr_policy_current(step->change.store), step->keys.begin,
+                                     last_write_ms);
+}
+
+static void audit_erasure(const struct step *step, uint64_t records, uint64_t last_write_ms)
+{
+    struct sr_audit_context *audit = &step->change.store->apply_context->audit;
+    audit->has_erasure = true;
+    audit->erasure = (struct sr_audit_destruction){records, retained_until(step, last_write_ms)};
+}
+
 /* ---- Hiding ---- */
 
 /* Puts @key again, with its value and its lease. */
@@ -176,9 +203,12 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
+    SR_TRY(find_last_write(step, &hidden.last_write_ms, err));
     SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
     hidden.records = step->change.events;
-    if (step->hidden != NULL && hidden.records > 0) {
+    if (step->hidden == NULL) {
+        audit_erasure(step, hidden.records, hidden.last_write_ms);
+    } else if (hidden.records > 0) {
         SR_TRY(sr_due_note_cancellation(&step->change, step->hidden->revision, err));
     }
     hidden.revision = sr_change_revision(&step->change);
@@ -204,11 +234,13 @@ static uint64_t grace_period_of(const struct step *step)
 static int hide(struct step *step, struct sr_err *err)
 {
     if (step->hidden != NULL) { /* the first request keeps its requester and its due date */
+        audit_erasure(step, step->hidden->records, step->hidden->last_write_ms);
         reply_hidden(step, step->hidden);
         return SR_OK;
     }
     struct sr_hidden_subject request = {.prefix = step->keys.begin,
                                         .requester = step->command->requester,
+                                        .reason = step->command->reason,
                                         .time_ms = step->wall_ms,
                                         .grace_period_ms = grace_period_of(step)};
     request.due_ms = step->command->checked_ms + request.grace_period_ms;
@@ -291,7 +323,11 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->subject = step->command->subject;
     entry->time_ms = step->wall_ms;
     SR_TRY(sr_legacy_describe_erasure(&step->change, state, &step->keys, entry, err));
+    uint64_t last_write_ms = 0;
+    SR_TRY(find_last_write(step, &last_write_ms, err));
+    entry->retained_until_ms = retained_until(step, last_write_ms);
     SR_TRY(delete_records(step, entry, err));
+    audit_erasure(step, entry->records, last_write_ms);
     SR_TRY(remove_legacy(step, entry, err));
     SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
     sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
@@ -364,6 +400,10 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         bool is_second = sr_policy_may_confirm(step->change.store, hidden->requester,
                                                step->command->requester, true);
         step->error = is_second ? SR_API_NONE : SR_API_SECOND_APPROVER;
+        int64_t reviewed = step->command->unchanged_since;
+        if (is_second && reviewed > 0 && hidden->revision > reviewed) {
+            step->error = SR_API_SUBJECT_CHANGED; /* the caller has reviewed an earlier request */
+        }
     } else if (sr_grace_period_left_ms(&step->builder->state, hidden) > 0) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
     } else {

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "storage/state/erasure/due.h"
 
 /* A due date is kept while it is this accurate, so that clients see a stable value. */
 #define DUE_TOLERANCE_MS 60000
@@ -50,6 +51,7 @@ static uint64_t due_ms_of(const Strongroom__ErasureState *state,
 }
 
 Strongroom__HiddenSubject sr_grace_period_describe(const Strongroom__ErasureState *state,
+                                                   const struct sr_policy *policy,
                                                    const struct sr_hidden_subject *hidden)
 {
     Strongroom__HiddenSubject message = STRONGROOM__HIDDEN_SUBJECT__INIT;
@@ -58,6 +60,9 @@ Strongroom__HiddenSubject sr_grace_period_describe(const Strongroom__ErasureStat
     message.revision = hidden->revision;
     message.records = hidden->records;
     message.requester = sr_unconst(hidden->requester);
+    message.reason = sr_unconst(hidden->reason);
+    message.retained_until_ms =
+        sr_subject_retained_until(policy, hidden->prefix, hidden->last_write_ms);
     message.grace_period_ms = hidden->grace_period_ms;
     message.due_ms = due_ms_of(state, hidden);
     message.elapsed_ms = hidden->grace_period_ms - sr_grace_period_left_ms(state, hidden);

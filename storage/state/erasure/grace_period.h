@@ -8,6 +8,7 @@
 
 #include "proto/subjects.pb-c.h"
 #include "storage/erasure/subject_cipher.h"
+#include "storage/policy/policy.h"
 
 /* ---- Any thread ---- */
 
@@ -20,6 +21,7 @@ uint64_t sr_grace_periods_next_ms(const Strongroom__ErasureState *state,
                                   const struct sr_hidden_set *set);
 /* Describes @hidden for clients. The result borrows from it. */
 Strongroom__HiddenSubject sr_grace_period_describe(const Strongroom__ErasureState *state,
+                                                   const struct sr_policy *policy,
                                                    const struct sr_hidden_subject *hidden);
 
 /* ---- Apply thread ---- */

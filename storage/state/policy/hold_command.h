@@ -16,8 +16,8 @@ struct sr_policy_step;
  * or SR_API_NONE. Pure. */
 enum sr_api_error sr_hold_check_request(struct sr_bytes name, const char *reason);
 
-/* Places the hold of @request. Cancels the subject's erasure and the release of its hold, and if
- * the hold is new, all discards. */
+/* Places the hold of @request. Cancels the release of that hold, the erasure of exactly its
+ * subject, and if the hold is new, all discards. */
 int sr_hold_place(struct sr_policy_step *step, Strongroom__V1__HoldRequest *request);
 
 /* Requests the release of a hold. The next state borrows from @request. */

@@ -13,6 +13,7 @@
 #include "storage/audit/key_list.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
+#include "storage/state/erasure/due.h"
 #include "storage/state/policy/hold_command.h"
 #include "storage/state/policy/purge.h"
 #include "storage/state/policy/step_internal.h"
@@ -24,6 +25,14 @@ void sr_purge_describe(const struct sr_policy_step *step,
     sr_audit_detail_text(description, "purge", action->purge->reason);
     sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(action->purge->key),
                       (struct sr_bytes){0});
+    const Strongroom__V1__PendingPurge *purge = action->purge;
+    if (purge->scope != NULL) { /* a rejected request has none */
+        struct sr_audit_destruction destruction = {
+            .records = 1,
+            .retained_until_ms = sr_record_retained_until(step->current, sr_bytes_from(purge->key),
+                                                          purge->scope->time_ms)};
+        sr_audit_describe_destruction(description, destruction, step->command->wall_ms);
+    }
 }
 
 /* Sets the error if @purge is not possible now, and otherwise @ret_newest to its record's version.
@@ -134,14 +143,18 @@ int sr_purge_request(struct sr_policy_step *step, const Strongroom__V1__PurgeReq
     (void)sr_step_name_entry(step, "policy.purge");
     struct sr_version newest = {0};
     SR_TRY(check_purge(step, &step->purge, &newest));
+    if (step->error == SR_API_NONE) {
+        sr_purge_scope_init(&step->purge_scope, step->store, &newest);
+        step->purge.scope = &step->purge_scope.message;
+        step->purge.retained_until_ms =
+            sr_record_retained_until(step->current, sr_bytes_from(request->key), newest.time_ms);
+    }
     if (step->error != SR_API_HOLD_NAME) { /* an invalid name can be too long for the entry */
         sr_purge_describe(step, &wanted);
     }
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    sr_purge_scope_init(&step->purge_scope, step->store, &newest);
-    step->purge.scope = &step->purge_scope.message;
     return sr_step_request_action(step, wanted, has_same_scope, sr_purge_decide);
 }
 

@@ -125,9 +125,9 @@ void sr_retention_hold(struct sr_retention_edit *edit, const Strongroom__V1__Pol
 }
 
 void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
-                          struct sr_bytes subject)
+                          struct sr_bytes subject, const char *case_name)
 {
-    sr_hold_set_remove(&edit->holds, subject);
+    sr_hold_set_remove(&edit->holds, subject, case_name);
     copy_patterns(edit, state, 0);
     drop_unneeded(state, edit->holds);
 }

@@ -26,12 +26,12 @@ void sr_retention_edit_close(struct sr_retention_edit *edit);
 void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                          const struct sr_policy *from, const struct sr_policy *to,
                          int64_t compact_revision, uint64_t wall_ms);
-/* Adds a copy of @hold with its revision, or replaces that of the same subject. */
+/* Adds a copy of @hold with its revision, or replaces that of the same subject and case. */
 void sr_retention_hold(struct sr_retention_edit *edit, const Strongroom__V1__PolicyState *state,
                        Strongroom__V1__LegalHold hold, int64_t compact_revision);
-/* Removes the hold on @subject. */
+/* Removes the hold of @case_name on @subject. */
 void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
-                          struct sr_bytes subject);
+                          struct sr_bytes subject, const char *case_name);
 
 /* Whether @state has space for the patterns of @to. */
 bool sr_retention_fits(const Strongroom__V1__PolicyState *state, const struct sr_policy *to);

@@ -93,13 +93,13 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
     hide(site.cluster, 4)
 
     def change(old):
-        run(old, "user delete leaver", "user add intruder --no-password", "hold place person/1/ --reason case",
+        run(old, "user delete leaver", "user add intruder --no-password", "hold place person/1/ --case claim --reason case",
             "pending cancel person/4/ --reason mistake")
         hide(old, 2)
         erase(old, 3)
     new = miss(site, change)
     rejected = merge(site, new)
-    assert texts(rejected) == ["cancel erasure of person/4/", "delete user leaver", "place hold on person/1/",
+    assert texts(rejected) == ["cancel erasure of person/4/", "delete user leaver", "place hold on person/1/ for case claim",
                                "request erasure of person/2/", "request erasure of person/3/"]
     assert texts(rejected, "not_merged") == ["new user intruder"]
     wrong = merge(site, new, "--accept", "0" * 12)
@@ -155,15 +155,24 @@ def test_a_purge_is_listed_and_a_pending_one_is_canceled_only_if_it_was(site):
     assert [action["key"] for action in cli_json(new, "pending", "list") if action["kind"] == "purge"] == ["person/1/notes"]
 
 
+def test_holds_are_merged_by_case(site):
+    run(site.cluster, "hold place person/1/ --case inquest --reason order")
+    new = miss(site, lambda old: run(old, "hold place person/1/ --case lawsuit --reason order", "put person/new-1/notes a",
+                                     "hold place person/new- --prefix --case inquiry --reason order"))
+    accept(site, new, merge(site, new))
+    assert [(hold["subject"], hold["covers"], hold["case"]) for hold in cli_json(new, "hold", "list")] == [
+        ("person/1/", "subject", "inquest"), ("person/1/", "subject", "lawsuit"), ("person/new-", "prefix", "inquiry")]
+
+
 def test_the_release_of_a_hold_waits_for_the_grace_period(site):
-    run(site.cluster, "hold place person/1/ --reason case")
+    run(site.cluster, "hold place person/1/ --case claim --reason case")
 
     def release(old):
-        run(old, "hold release person/1/ --reason closed")
+        run(old, "hold release person/1/ --case claim --reason closed")
         [action] = cli_json(old, "pending", "list")
         run(old, f"pending confirm {action['id']} --reason checked", client="root")
     new = miss(site, release)
-    assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/"]
+    assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/ for case claim"]
     assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (["person/1/"], ["merge", "release"])
     assert texts(merge(site, new)) == []
 
@@ -203,14 +212,14 @@ def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
     run(site.cluster, "user add leaver --no-password")
     back_up_changes(site.cluster)
     with unreachable(site.target), unreachable(site.path / "second"):
-        unwitnessed(site.cluster, "user delete leaver", "hold place person/1/ --reason case")
+        unwitnessed(site.cluster, "user delete leaver", "hold place person/1/ --case claim --reason case")
         site.first.kill()
     new = site.restored()
     assert (users(new), holds(new)) == (["leaver"], [])
 
     disk = ("--data-dir", site.first.data_dir, "--config", site.first.config_path)
     rejected = merge(site, new, *disk)
-    assert texts(rejected) == ["delete user leaver", "place hold on person/1/"], rejected.stderr
+    assert texts(rejected) == ["delete user leaver", "place hold on person/1/ for case claim"], rejected.stderr
     accept(site, new, rejected, *disk)
     assert (users(new), holds(new), cli_json(new, "pending", "list")) == ([], ["person/1/"], [])
 
@@ -222,11 +231,11 @@ def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
 
 
 def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed(site):
-    run(site.cluster, "user add leaver --no-password", "hold place person/1/ --reason case")
+    run(site.cluster, "user add leaver --no-password", "hold place person/1/ --case claim --reason case")
     back_up_changes(site.cluster)
     point, old = str(site.cluster.revision()), site.first.stored_cluster_id()
     site.cluster.put("bed/7", "taken")
-    run(site.cluster, "user add intruder --no-password", "user delete leaver", "hold release person/1/ --reason forged")
+    run(site.cluster, "user add intruder --no-password", "user delete leaver", "hold release person/1/ --case claim --reason forged")
     run(site.cluster, f"pending confirm {cli_json(site.cluster, 'pending', 'list')[0]['id']} --reason forged", client="root")
     back_up_changes(site.cluster)
     site.first.kill()
@@ -241,17 +250,17 @@ def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_a
     back_up_changes(new)
     assert wait_remainder(new, old, "second")["remainder"] == "unread"
     rejected = merge(site, new)
-    assert (texts(rejected), texts(rejected, "not_merged")) == (["delete user leaver", "release hold on person/1/"],
+    assert (texts(rejected), texts(rejected, "not_merged")) == (["delete user leaver", "release hold on person/1/ for case claim"],
                                                                 ["new user intruder"])
 
 
 def test_a_distrusted_cluster_does_not_decide_who_is_hidden(site):
     """Its subject keys are later than the restored point, and also show that."""
-    run(site.cluster, "hold place person/3/ --reason case")
+    run(site.cluster, "hold place person/3/ --case claim --reason case")
     hide(site.cluster, 1)
     back_up_changes(site.cluster)
     point, old = str(site.cluster.revision()), site.first.stored_cluster_id()
-    run(site.cluster, "put bed/7 taken", "pending cancel person/1/ --reason forged", "hold release person/3/ --reason forged")
+    run(site.cluster, "put bed/7 taken", "pending cancel person/1/ --reason forged", "hold release person/3/ --case claim --reason forged")
     confirm_all(site.cluster, "release")
     hide(site.cluster, 2)
     hide(site.cluster, 3)
@@ -267,8 +276,8 @@ def test_a_distrusted_cluster_does_not_decide_who_is_hidden(site):
 
 
 def test_no_hold_is_released_beside_an_unread_remainder_even_at_a_dropped_target(site):
-    run(site.cluster, "hold place person/1/ --reason case-1", "hold release person/1/ --reason closed")
-    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case-2", client="root"))
+    run(site.cluster, "hold place person/1/ --case claim --reason case-1", "hold release person/1/ --case claim --reason closed")
+    new = miss(site, lambda old: run(old, "hold place person/1/ --case claim --reason case-2", client="root"))
     [release] = cli_json(new, "pending", "list")
     confirmation = ("pending", "confirm", str(release["id"]))
     assert MAY_LACK_HOLDS in new.strongroom(*confirmation, client="root", check=False).stderr
@@ -280,14 +289,14 @@ def test_no_hold_is_released_beside_an_unread_remainder_even_at_a_dropped_target
 
 
 def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_release(site):
-    run(site.cluster, "user add leaver --no-password", "put staff/1/notes a", "put staff/2/notes b", "hold place person/1/ --reason case")
+    run(site.cluster, "user add leaver --no-password", "put staff/1/notes a", "put staff/2/notes b", "hold place person/1/ --case claim --reason case")
 
     def change(old):
         old.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
-        run(old, "hold release person/1/ --reason closed", "user delete leaver")
+        run(old, "hold release person/1/ --case claim --reason closed", "user delete leaver")
         confirm_all(old, "policy", "release")
         erase(old, 1)
-        run(old, "hold place staff/1/ --reason case", "erase staff/2/ --reason request --yes")
+        run(old, "hold place staff/1/ --case claim --reason case", "erase staff/2/ --reason request --yes")
     new = miss(site, change)
 
     def merge_and_fail(text):
@@ -303,7 +312,7 @@ def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_r
 
 
 def test_a_restore_keeps_a_pending_merge(site):
-    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case"))
+    new = miss(site, lambda old: run(old, "hold place person/1/ --case claim --reason case"))
     point = str(new.revision())
     new.put("bed/7", "taken")
     accept(site, new, merge(site, new))
@@ -316,7 +325,7 @@ def test_a_restore_keeps_a_pending_merge(site):
 
 
 def test_another_recovery_key_merges_nothing(site):
-    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case"))
+    new = miss(site, lambda old: run(old, "hold place person/1/ --case claim --reason case"))
     failed = merge(site, new, key=site.new_key("other")[0])
     assert failed.returncode == 1 and "read the backups of" in failed.stderr, failed.stdout + failed.stderr
     assert holds(new) == []
@@ -362,7 +371,7 @@ def test_a_signer_that_a_takeover_key_has_signed_is_verified(site):
     back_up_changes(site.cluster)
     assert restore_new_cluster(site).returncode == 0
     site.start(site.first.backup)
-    new = miss(site, lambda old: run(old, "hold place person/1/ --reason case"))
+    new = miss(site, lambda old: run(old, "hold place person/1/ --case claim --reason case"))
     done = accept(site, new, merge(site, new))
-    assert (texts(done), texts(done, "unverified")) == (["place hold on person/1/"], []) and "FORGED" not in done.stderr
+    assert (texts(done), texts(done, "unverified")) == (["place hold on person/1/ for case claim"], []) and "FORGED" not in done.stderr
     assert merge(site, new).returncode == 0

@@ -40,7 +40,7 @@ def test_copies_with_higher_sequences_hide_no_remainder(site):
     assert site.first.stop() == 0
     stale = shutil.copytree(site.target, site.path / "stale")
     cluster.start()
-    run(cluster, "hold place person/1/ --reason lawsuit")
+    run(cluster, "hold place person/1/ --case claim --reason lawsuit")
     old = site.first.stored_cluster_id()
     site.first.kill()
     shutil.rmtree(site.target)

@@ -187,7 +187,7 @@ def test_a_recovery_from_a_stale_disk_repeats_a_purge_unless_there_is_a_hold(sit
     cluster.start()
     for key in KEY, OTHER:
         confirm(cluster, request_purge(cluster, key))
-    run(cluster, "hold place person/2/ --reason case")
+    run(cluster, "hold place person/2/ --case claim --reason case")
     back_up_changes(cluster)
     node.kill()
 

@@ -59,7 +59,7 @@ def test_a_restore_from_the_older_of_two_targets_has_the_changes_at_the_other(si
     run(site.cluster, "user add leaver --no-password", "user add stayer --no-password", "put person/1/notes a")
     site.back_up(site.cluster)
     with unreachable(site.target):
-        unwitnessed(site.cluster, "user delete leaver", "hold place person/1/ --reason case")
+        unwitnessed(site.cluster, "user delete leaver", "hold place person/1/ --case claim --reason case")
         site.cluster.put("bed/7", "taken")
         site.back_up(site.cluster, slice(1, None))
         site.first.kill()
@@ -101,7 +101,7 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
 
     hide(cluster, 1)
     erase(cluster, 2)
-    run(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --reason case", "user delete leaver",
+    run(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --case claim --reason case", "user delete leaver",
         "index create ward --keys person/*/notes --field ward")
     cluster.pki.client("stolen")
     stolen = cluster.tls_context("stolen", alpn=())
@@ -206,7 +206,7 @@ def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site
     second.pki.client("root")
     hide(second, 2)
     erase(second, 3)
-    run(second, "hold place person/1/ --reason case", "user delete leaver", "user add joiner --no-password", "put bed/7 taken")
+    run(second, "hold place person/1/ --case claim --reason case", "user delete leaver", "user add joiner --no-password", "put bed/7 taken")
     site.back_up(second)
     second.nodes[0].kill()
 

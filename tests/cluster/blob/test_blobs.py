@@ -344,21 +344,29 @@ def test_an_upload_survives_the_loss_of_the_leader(tmp_path):
         assert Web(leader).get("a") == 2 * DATA
 
 
-def test_a_blob_follows_its_new_subject_also_in_backups(deployment):
+def test_an_erasure_covers_each_key_of_a_moved_blob_also_in_backups(deployment):
     cluster = deployment.cluster
     del cluster.nodes[1:]
     start_with_subjects(cluster)
     web = Web(cluster.nodes[0])
     deployment.wait_backed_up()
     first = web.put("person/1/a", DATA)
-    cluster.strongroom("blob", "move", "person/1/a", "person/2/a")
-    cluster.strongroom("blob", "copy", "person/2/a", "person/3/a")
+    web.put("person/2/a", DATA)
+    web.put("inbox", DATA)
+    for source, key in ("inbox", "person/1/b"), ("person/1/a", "outbox"), ("person/1/a", "person/10/a"):
+        for verb in "move", "copy":
+            assert "into or out of a subject" in cluster.strongroom("blob", verb, source, key, check=False).stderr
+        web.call("kv/put", "into or out of a subject", key=key.encode(), blob={"copy": source.encode()})
+        assert (web.get(source), web.get(key)) == (DATA, 404)
+    upload = web.blob("create", key=b"inbox")["upload"]
+    web.blob("write", key=b"inbox", upload=upload, data=b"x")
+    web.call("kv/put", "another user or key", key=b"person/1/b", blob={"upload": upload, "size": 1})
+    cluster.strongroom("blob", "move", "person/1/a", "person/1/b")
     revision = cluster.revision()
     deployment.wait_backed_up()
-    for subject in ("person/1/", "person/3/"):
-        erase(cluster, subject)
-    wait_complete(web.node, 2)
-    keys = f"person/1/a?revision={first}", "person/2/a", f"person/3/a?revision={revision}"
+    erase(cluster, "person/1/")
+    wait_complete(web.node, 1)
+    keys = f"person/1/a?revision={first}", "person/2/a", f"person/1/b?revision={revision}"
     cluster.strongroom("key", "rotate", "data")
     wait_destroyed(cluster)
     cluster.wait_ready()

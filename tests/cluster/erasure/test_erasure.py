@@ -155,7 +155,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     unfinished = deployment.target / ".incoming-keys-0"  # left by a killed upload
     unfinished.write_bytes(old_keys)
     output = Runbook(cluster, "erasure", node, SUBJECT=SUBJECT.decode(), REASON="article 17").run()
-    assert "2 records deleted" in output and "1 erasures, 1 complete" in output
+    assert "2 records deleted" in output and "the erasure is complete" in output
     assert not first.exists() and not unfinished.exists()
 
     first.write_bytes(old_keys)  # a delayed upload

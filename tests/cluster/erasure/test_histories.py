@@ -121,7 +121,7 @@ def test_a_restore_stops_if_its_target_missed_a_hold(tmp_path):
         start_with_subjects(cluster)
         cluster.strongroom("backup", "create")
         away = deployment.target.rename(tmp_path / "away")
-        unwitnessed(cluster, "hold place person/1/ --reason case")
+        unwitnessed(cluster, "hold place person/1/ --allow-empty --case claim --reason case")
         held = cluster.revision()
 
         def has_hold():

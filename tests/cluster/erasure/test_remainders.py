@@ -118,7 +118,7 @@ def test_a_hold_at_a_target_that_the_restore_could_not_read_blocks_the_erasure(s
     add_people(site, 1)
     old = site.first.stored_cluster_id()
     with unreachable(site.target):
-        unwitnessed(site.cluster, "hold place person/1/ --reason case")
+        unwitnessed(site.cluster, "hold place person/1/ --case claim --reason case")
         back_up_changes(site.cluster, slice(1, None))
         site.first.kill()
     new = site.spare()
@@ -146,7 +146,7 @@ def test_a_discard_needs_consent_for_each_held_subject_that_the_cluster_lacks(si
     site.run()
     point = add_people(site, *range(1000, 1450))[-1]  # more than two pages of Erasure/Resolve
     add_people(site, 2)
-    run(cluster, *(f"hold place person/{number}/ --reason case" for number in (1000, 1199, 1200, 1449, 2)))
+    run(cluster, *(f"hold place person/{number}/ --case claim --reason case" for number in (1000, 1199, 1200, 1449, 2)))
     old = node.stored_cluster_id()
     assert restore_new_cluster(site, "--at", str(point)).returncode == 0
     site.start(node.backup)
@@ -160,12 +160,12 @@ def test_a_discard_needs_consent_for_each_held_subject_that_the_cluster_lacks(si
     assert [loss.split()[0] for loss in losses(rejected)] == ["person/2/", "4"] and "--rehearsal" in rejected.stderr
     stale = digest_of(rejected, "has a legal hold", HELD_WITH_RECORDS)
 
-    run(cluster, *(f"hold place person/{number}/ --reason case" for number in range(30, 50)))
+    run(cluster, *(f"hold place person/{number}/ --case claim --allow-empty --reason case" for number in range(30, 50)))
     rejected = request("--accept", stale)
     assert len(losses(rejected)) == 22 and "21 in total" in losses(rejected)[-2] and "person/49/" not in rejected.stdout
     stale = digest_of(rejected, "has a legal hold", "in total", HELD_WITH_RECORDS)
 
-    run(cluster, "put person/49/notes copied", "hold place person/50/ --reason case")
+    run(cluster, "put person/49/notes copied", "hold place person/50/ --allow-empty --case claim --reason case")
     changed = request("--accept", stale)
     assert losses(changed)[:-1] == losses(rejected)[:-1]  # only a subject that is not printed differs
     digest = digest_of(changed, "has a legal hold", "in total", HELD_WITH_RECORDS)
@@ -186,7 +186,7 @@ def test_a_new_hold_cancels_a_pending_discard(site):
     assert restore_new_cluster(site, "--at", str(point)).returncode == 0
     site.start(node.backup)
     assert discard(cluster, old)["pending_id"] == cli_json(cluster, "pending", "list")[0]["id"]
-    run(cluster, "hold place person/2/ --reason case")
+    run(cluster, "hold place person/2/ --allow-empty --case claim --reason case")
     assert cli_json(cluster, "pending", "list") == []
 
     with node.channel() as channel, pytest.raises(grpc.RpcError, match="the legal holds have changed"):
@@ -237,7 +237,7 @@ def test_a_second_takeover_still_waits_for_the_unread_remainder(site):
     site.run()
     add_people(site, 1)
     old, stale = site.first.stored_cluster_id(), copy_disk(site)
-    run(site.cluster, "hold place person/1/ --reason case")
+    run(site.cluster, "hold place person/1/ --case claim --reason case")
     site.first.kill()
     with unreachable(site.target):
         recover_from(site, stale, UNREACHABLE_TARGET)

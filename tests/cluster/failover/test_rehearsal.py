@@ -162,7 +162,7 @@ def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promot
     for _ in range(32):  # as many retired keys as an incremental backup lists
         promoted.cluster.strongroom("key", "rotate", "backup")
     promoted.cluster.strongroom("backup", "create")
-    promoted.cluster.strongroom("hold", "place", "person/1/", "--reason", "case 17")
+    promoted.cluster.strongroom("hold", "place", "person/1/", "--case", "claim", "--reason", "case 17")
     put(standby, b"later", b"")
     promoted.wait_backed_up()
     wait_announced(promoted.target, standby.stored_cluster_id())

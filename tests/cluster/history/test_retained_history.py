@@ -117,7 +117,7 @@ def test_a_restore_to_an_earlier_point_keeps_holds_and_erasures(deployment, opti
     cluster.strongroom("pending", "confirm", "person/2/", "--yes", "--reason", "checked", client="root")
     compact(node)
     deployment.wait_backed_up()
-    run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 17")
     assert values(cluster) == ["walk"]
     deployment.wait_backed_up()
     restore(deployment, "--at", str(before), *options)
@@ -130,11 +130,11 @@ def test_a_hold_stops_an_erasure_and_is_audited_and_reported(deployment):
     cluster, node = start(deployment)
     put(node, KEY.encode(), b"rest")
     erase(cluster, SUBJECT)
-    run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 17")
     assert records(node) == {KEY.encode(): b"rest"}
     assert "legal hold" in cluster.strongroom("pending", "confirm", SUBJECT, "--yes", "--reason", "x", client="root", check=False).stderr
     assert [(row["subject"], row["reason"]) for row in Report(cluster)["Legal holds"]] == [(SUBJECT, "case 17")]
-    request_and_confirm(cluster, "hold", "release", SUBJECT)
+    request_and_confirm(cluster, "hold", "release", SUBJECT, "--case", "claim")
     assert [entry["operation"] for entry in audited.search(cluster, "--key", KEY) if "case 17" in str(entry)] == [
         "erasure.cancel", "policy.hold", "policy.release_hold", "pending.confirm"]
 
@@ -142,7 +142,7 @@ def test_a_hold_stops_an_erasure_and_is_audited_and_reported(deployment):
     with node.channel() as channel:
         hold = channel.unary_unary("/strongroom.v1.Policy/Hold", messages.HoldRequest.SerializeToString)
         for subject in subjects:
-            hold(messages.HoldRequest(subject=subject.encode(), reason="inquiry"))
+            hold(messages.HoldRequest(subject=subject.encode(), case_name="inquiry", reason="order", allow_empty=True))
     assert [one["subject"] for one in run(cluster, "hold", "list")] == sorted(subjects)
 
 
@@ -151,7 +151,7 @@ def test_time_only_makes_subjects_due(deployment):
     cluster.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "1d"}]})
     for number in 1, 1, 2, 3:
         put(node, b"person/%d/plan" % number, b"rest")
-    run(cluster, "hold", "place", "person/2/", "--reason", "case 17")
+    run(cluster, "hold", "place", "person/2/", "--case", "claim", "--reason", "case 17")
     set_clock(node, 8 * DAY_S)
     wait_rounds(node)
     assert run(cluster, "erase", "due") == []
@@ -167,8 +167,8 @@ def test_time_only_makes_subjects_due(deployment):
     cluster.strongroom("pending", "cancel", SUBJECT, "--reason", "too early")
     assert run(cluster, "erase", "due") == due
     erase(cluster, SUBJECT, "--wait", "0")
-    run(cluster, "hold", "place", SUBJECT, "--reason", "case 18")
-    request_and_confirm(cluster, "hold", "release", SUBJECT)
+    run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 18")
+    request_and_confirm(cluster, "hold", "release", SUBJECT, "--case", "claim")
     compact(node)
     assert run(cluster, "erase", "due") == due
     send(node, messages.PutRequest(key=KEY.encode(), ignore_value=True))
@@ -190,13 +190,13 @@ def test_a_restore_to_an_earlier_point_has_the_latest_holds_and_no_canceled_purg
     cluster, node = start(deployment)
     put(node, KEY.encode(), b"rest")
     purge = run(cluster, "purge", KEY, "--reason", "mistake")[0]["pending_id"]
-    run(cluster, "hold", "place", "person/2/", "--reason", "case 16")
+    run(cluster, "hold", "place", "person/2/", "--allow-empty", "--case", "claim", "--reason", "case 16")
     deployment.wait_backed_up()
     point = put(node, b"lock", b"")
     put(node, b"lock", b"")
     cluster.strongroom("pending", "cancel", str(purge))
-    request_and_confirm(cluster, "hold", "release", "person/2/")
-    run(cluster, "hold", "place", "person/3/", "--reason", "case 18")
+    request_and_confirm(cluster, "hold", "release", "person/2/", "--case", "claim")
+    run(cluster, "hold", "place", "person/3/", "--allow-empty", "--case", "claim", "--reason", "case 18")
     put(node, b"lock", b"")
     deployment.wait_backed_up()
     deployment.policy_options = []
@@ -216,7 +216,7 @@ def test_a_restore_within_a_backup_retains_no_blob_without_its_chunks(deployment
         point = put(node, b"lock", b"")
         if compacts_again:
             send(node, messages.CompactionRequest(revision=point))
-        unwitnessed(cluster, f"hold place {SUBJECT} --reason case")
+        unwitnessed(cluster, f"hold place {SUBJECT} --case claim --reason case")
     restore(deployment, "--at", str(point))
     assert "walk" in cluster.strongroom("export", "--subject", SUBJECT, "--no-audit").stdout
 
@@ -227,7 +227,7 @@ def test_a_time_before_the_first_retained_write_can_be_read(deployment, is_held)
     put(node, KEY.encode(), b"rest")
     compact(node)
     if is_held:
-        run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+        run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 17")
     else:
         cluster.apply_policy(RETENTION)
     then = time_between_writes()
@@ -264,7 +264,7 @@ def test_a_restore_keeps_the_history_that_follows_an_erased_version(deployment):
     deployment.start(node.backup)
     for value in b"rest", b"walk":
         put(node, KEY.encode(), value)
-    run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 17")
     deployment.wait_backed_up()
     restore(deployment)
     assert values(cluster) == ["walk", "rest"]
@@ -281,7 +281,7 @@ def test_a_restore_drops_retained_versions_without_a_key_only_with_consent(deplo
     cluster.strongroom("pending", "confirm", "person/2/", "--yes", "--reason", "checked", client="root")
     put(node, KEY.encode(), b"evidence")
     cluster.strongroom("del", KEY)
-    run(cluster, "hold", "place", SUBJECT, "--reason", "case 17")
+    run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 17")
     deployment.wait_backed_up()
     node.kill()
     shutil.rmtree(deployment.target / "subjects")

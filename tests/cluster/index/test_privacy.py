@@ -94,7 +94,7 @@ def test_the_audit_log_shows_what_administrators_do_to_a_record(node):
     assert "index.create" in str(Report(cluster)["Changes of the policy, and pending actions"])
     holds = []
     for _ in range(2):
-        cluster.strongroom("hold", "place", "person/a/", "--reason", "case 17")
+        cluster.strongroom("hold", "place", "person/a/", "--case", "claim", "--reason", "case 17")
         holds.append(json.loads(cluster.strongroom("hold", "list", "--json").stdout))
     assert holds[0] == holds[1]
 

@@ -84,7 +84,10 @@ class Investigator:
         while at < len(part):
             key, size = struct.unpack_from(">16x32s24xH", part, at)
             self.keys.add(key)
-            at += 74 + (size and size + 57 + part[at + 74 + size])
+            at += 74
+            if size:  # it is hidden: skip the subject, the requester, the reason, and eight numbers
+                at += size + 1 + part[at + size]
+                at += 2 + struct.unpack_from(">H", part, at)[0] + 64
 
     def take_chunks(self, stream):
         self.texts.append(stream)

@@ -76,7 +76,7 @@ class Charts:
         cluster.apply_policy({"storage.retention": [{"keys": CHARTS, "period": "8y"}]})
         cluster.strongroom("index", "create", "number", "--keys", CHARTS + "patient", "--field", "number", "--unique")
         self.write(HELD + "scan", blob=b"evidence")
-        cluster.strongroom("hold", "place", HELD, "--reason", "chaos")
+        cluster.strongroom("hold", "place", HELD, "--case", "claim", "--reason", "chaos")
         self.write(HELD + "scan")
         self.start_round()
 
@@ -141,8 +141,9 @@ class Charts:
         self.write(self.chooser.choice([self.chart(), HELD, SCRATCH]) + "scan", blob=self.chooser.randbytes(5000))
 
     def copy_or_delete(self):
-        key = self.chart() + "copy"
-        self.write(key, source=None if key in self.versions and self.versions[key][-1].blob else self.chart(0) + "scan")
+        chart = self.chart(self.chooser.randrange(2))  # these have a scan
+        key = chart + "copy"
+        self.write(key, source=None if key in self.versions and self.versions[key][-1].blob else chart + "scan")
 
     def compact(self):
         def attempt(channel):
@@ -174,9 +175,9 @@ class Charts:
         for number in range(3):
             self.renumber(self.chart(number), number + 1)
         self.renumber(self.chart(1), 4)
-        for prefix in self.chart(0), SCRATCH:
+        for prefix in self.chart(0), self.chart(1), SCRATCH:
             self.write(prefix + "scan", blob=self.chooser.randbytes(MIB + 5000))
-        self.write(self.chart(1) + "scan", source=self.chart(0) + "scan")
+        self.write(self.chart(0) + "copy", source=self.chart(0) + "scan")
         for prefix in self.chart(0), self.chart(1), SCRATCH:
             self.write(prefix + "scan", blob=self.chooser.randbytes(5000))
 

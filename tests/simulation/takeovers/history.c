@@ -85,7 +85,7 @@ static bool is_purged(struct sr_store *store, const char *key, int64_t revision)
 static bool is_held(struct sr_store *store, const char *subject)
 {
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
-    return sr_hold_set_get(retention.holds, sr_bytes_of(subject)) != NULL;
+    return sr_hold_set_first(retention.holds, sr_bytes_of(subject)) != NULL;
 }
 
 bool history_read(struct sr_store *store, unsigned fact)

@@ -142,6 +142,8 @@ static void purge(struct node *node, unsigned document)
 static void toggle_hold(struct node *node, unsigned subject)
 {
     Strongroom__V1__HoldRequest request = STRONGROOM__V1__HOLD_REQUEST__INIT;
+    request.case_name = sr_unconst("claim");
+    request.allow_empty = true;
     request.subject = sr_binary_from(sr_bytes_of(HISTORY_NAME(FACT_HELD + subject)));
     request.reason = sr_unconst(REASON);
     (void)workload_change_policy(node, is_true(node, FACT_HELD + subject)

@@ -90,6 +90,8 @@ static inline Strongroom__Command *place_hold(const char *subject)
     strongroom__v1__hold_request__init(command->policy->hold);
     command->policy->hold->subject = data_of(subject);
     command->policy->hold->reason = command->actor;
+    command->policy->hold->case_name = sr_unconst("claim");
+    command->policy->hold->allow_empty = true;
     return command;
 }
 
@@ -97,6 +99,20 @@ static inline Strongroom__Command *release_hold(const char *subject)
 {
     Strongroom__Command *command = place_hold(subject);
     command->policy->change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD;
+    return command;
+}
+
+static inline Strongroom__Command *hold_prefix(const char *prefix)
+{
+    Strongroom__Command *command = place_hold(prefix);
+    command->policy->hold->is_prefix = true;
+    return command;
+}
+
+/* @command places or releases a hold. */
+static inline Strongroom__Command *for_case(const char *name, Strongroom__Command *command)
+{
+    command->policy->hold->case_name = sr_unconst(name);
     return command;
 }
 

@@ -338,12 +338,12 @@ class AsyncClient(AsyncDriver):
         """Returns the state of a subject's erasure."""
         return erasure_of(*await self._call(_native.ERASE_STATUS, subject, timeout=timeout))
 
-    async def hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+    async def hold(self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None,
                    timeout: float | None = None) -> None:
-        """Places a legal hold, which blocks or cancels the subject's erasure, and retains its history. For administrators."""
-        await self._call(_native.HOLD, subject, reason, timeout=timeout, repeat=repeat)
+        """Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history."""
+        await self._call(_native.HOLD, subject, reason, items=(case,), timeout=timeout, repeat=repeat)
 
-    async def release_hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+    async def release_hold(self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None,
                            timeout: float | None = None) -> int:
-        """Requests the release of a hold. Returns the ID of the pending action, or 0 if the hold is released."""
-        return int(await self._call(_native.HOLD_RELEASE, subject, reason, timeout=timeout, repeat=repeat))
+        """Requests the release of a case's hold. Returns the ID of the pending action, or 0 if the hold is released."""
+        return int(await self._call(_native.HOLD_RELEASE, subject, reason, items=(case,), timeout=timeout, repeat=repeat))

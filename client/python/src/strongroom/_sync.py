@@ -338,12 +338,12 @@ class Client(SyncDriver):
         """Returns the state of a subject's erasure."""
         return erasure_of(*self._call(_native.ERASE_STATUS, subject, timeout=timeout))
 
-    def hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+    def hold(self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None,
                    timeout: float | None = None) -> None:
-        """Places a legal hold, which blocks or cancels the subject's erasure, and retains its history. For administrators."""
-        self._call(_native.HOLD, subject, reason, timeout=timeout, repeat=repeat)
+        """Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history."""
+        self._call(_native.HOLD, subject, reason, items=(case,), timeout=timeout, repeat=repeat)
 
-    def release_hold(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+    def release_hold(self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None,
                            timeout: float | None = None) -> int:
-        """Requests the release of a hold. Returns the ID of the pending action, or 0 if the hold is released."""
-        return int(self._call(_native.HOLD_RELEASE, subject, reason, timeout=timeout, repeat=repeat))
+        """Requests the release of a case's hold. Returns the ID of the pending action, or 0 if the hold is released."""
+        return int(self._call(_native.HOLD_RELEASE, subject, reason, items=(case,), timeout=timeout, repeat=repeat))

@@ -103,6 +103,7 @@ static void change(struct sr_subjects *table, size_t i, int kind)
         model[i].deadline_ms = kind == 3 ? 0 : table->point.version;
         struct sr_hidden_subject hidden = {.prefix = sr_bytes_of(model[i].prefix),
                                            .requester = "x",
+                                           .reason = "a request",
                                            .deadline_ms = model[i].deadline_ms};
         sr_subjects_hide(table, subject->id, kind == 3 ? NULL : &hidden, 1);
     }

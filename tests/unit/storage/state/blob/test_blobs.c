@@ -156,11 +156,14 @@ static void test_apply_does_not_trust_stale_proposals(void **state)
     copy = put_blob(*state, "b", "a", 0);
     applied(*state, put_text("a", "plain"));
     apply_fails(*state, copy, SR_API_ENTRY_FULL);
-    apply_fails(*state, put_blob(*state, "p/1/", "a", 0), SR_API_NOT_A_BLOB);
+    apply_fails(*state, put_blob(*state, "p/1/", "a", 0), SR_API_BLOB_OTHER_SUBJECT);
+    applied(*state, encrypted(*state, put_text("p/1/a", "v")));
+    apply_fails(*state, put_blob(*state, "p/1/", "p/1/a", 0), SR_API_NOT_A_BLOB);
 }
 
 enum { KEYS = 4, STEPS = 600 };
-static const char *const keys[KEYS] = {"p/1/", "p/2/", "a", SR_INTERNAL_END};
+/* The first two are in one subject, and the others in none. */
+static const char *const keys[KEYS] = {"p/1/", "p/1/b", "a", SR_INTERNAL_END};
 
 struct model {
     int64_t revision;
@@ -176,6 +179,8 @@ static void change_randomly(struct fixture *fixture, struct model *history, uint
         upload(fixture, keys[to], content[to] = step, 1);
         (void)collect(fixture, 0);
         applied(fixture, put_blob(fixture, keys[to], NULL, step));
+    } else if (choice < 8 && (to < 2) != (from < 2)) {
+        apply_fails(fixture, put_blob(fixture, keys[to], keys[from], 0), SR_API_BLOB_OTHER_SUBJECT);
     } else if (choice < 8 && content[from] != 0) {
         applied(fixture, put_blob(fixture, keys[to], keys[from], 0));
         content[to] = content[from];
@@ -188,9 +193,9 @@ static void change_randomly(struct fixture *fixture, struct model *history, uint
                                     : encrypted(fixture, put_text(keys[to], "v")));
         content[to] = 0;
     } else if (choice == 17 && to < 2) {
-        applied(fixture, erase(keys[to]));
+        applied(fixture, erase(keys[0]));
         for (uint32_t i = 0; i <= step; i++) {
-            history[i].content[to] = 0;
+            history[i].content[0] = history[i].content[1] = 0;
         }
     } else {
         compact_to(fixture, sr_store_revision(fixture->store) - rand_r(seed) % 30);

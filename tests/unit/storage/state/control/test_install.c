@@ -324,7 +324,7 @@ static void a_pending_release_does_not_apply_to_a_later_hold(void **state)
     applied(&other, release_hold("p/2/"));
     later(&own);
     Strongroom__Command *again = place_hold("p/1/");
-    again->policy->hold->reason = name_of("another case");
+    again->policy->hold->reason = name_of("an appeal");
     applied(&own, again);
     merge_other();
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);

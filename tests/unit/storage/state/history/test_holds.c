@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests that 100,000 legal holds fit, and that a hold keeps its revision on each way to another
- * store.
+ * Tests that cases and prefixes are independent, that 100,000 legal holds fit, and that a hold
+ * keeps its revision on each way to another store.
  */
 #include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
@@ -74,6 +74,7 @@ static void place_at_once(size_t count, char *reason)
     struct sr_retention_edit edit = sr_retention_edit_of(source.store);
     Strongroom__V1__LegalHold hold = STRONGROOM__V1__LEGAL_HOLD__INIT;
     hold.reason = reason;
+    hold.case_name = sr_unconst("claim");
     source.store->apply_context->author = NULL; /* it was in the last command */
     for (size_t i = 0; i < count; i++) {
         hold.subject = sr_binary_from(sr_bytes_of(name_of_number(2 * i, "")));
@@ -183,7 +184,7 @@ static void a_hundred_thousand_holds_fit(void **state)
 static void holds_are_bounded(void **state)
 {
     (void)state;
-    char reason[16384 - SR_HOLD_OVERHEAD_BYTES - sizeof("p/000000/") + 2] = {0};
+    char reason[16384 - SR_HOLD_OVERHEAD_BYTES - sizeof("p/000000/") - sizeof("claim") + 3] = {0};
     memset(reason, 'r', sizeof(reason) - 1);
     place_at_once(SR_HOLDS_BYTES_MAX / 16384, reason);
     apply_fails(&source, place_hold("p/1/"), SR_API_TOO_MANY_HOLDS);
@@ -290,12 +291,77 @@ static void a_store_that_has_lost_a_hold_does_not_open(void **state)
     (void)state;
     struct sr_control_row tombstone = {0};
     applied(&source, place_hold("p/1/"));
-    sr_control_id(SR_CONTROL_KIND(HOLD), sr_bytes_of("p/1/"), tombstone.id);
+    sr_control_hold_id(data_of("p/1/"), "claim", tombstone.id);
     sr_control_put(source.store, &tombstone);
     fixture_flush(&source);
     sr_store_close(SR_TAKE(source.store));
     assert_int_equal(sr_store_open(&source.options, &source.store, &failure), SR_CORRUPT);
     assert_non_null(strstr(failure.text, "legal holds"));
+}
+
+static void a_subject_is_held_until_its_last_case_is_closed(void **state)
+{
+    (void)state;
+    applied(&source, for_case("inquest", place_hold("p/1/")));
+    int64_t first = retained_from(&source, "p/1/a");
+    compact_all(&source);
+    applied(&source, for_case("lawsuit", place_hold("p/1/")));
+    apply_fails(&source, for_case("", place_hold("p/1/")), SR_API_HOLD_CASE);
+    apply_fails(&source, for_case("other", release_hold("p/1/")), SR_API_SUBJECT_NOT_HELD);
+    applied(&source, for_case("inquest", release_hold("p/1/")));
+    fixture_flush(&source);
+    fixture_reopen(&source);
+    apply_fails(&source, erase("p/1/"), SR_API_SUBJECT_HELD);
+    assert_int_equal(retained_from(&source, "p/1/a"), first);
+    applied(&source, for_case("lawsuit", release_hold("p/1/")));
+    applied(&source, erase("p/1/"));
+}
+
+static void a_takeover_releases_only_the_closed_case(void **state)
+{
+    (void)state;
+    fixture_open(&target);
+    applied(&target, policy_init(POLICY));
+    applied(&target, encrypted(&target, put_text("p/1/a", "v")));
+    applied(&target, for_case("inquest", place_hold("p/1/")));
+    applied(&source, for_case("lawsuit", place_hold("p/1/")));
+    assert_int_equal(install_rows(&target), 1);
+    applied(&source, for_case("lawsuit", release_hold("p/1/")));
+    assert_int_equal(install_rows(&target), 1);
+    apply_fails(&target, erase("p/1/"), SR_API_SUBJECT_HELD);
+    applied(&target, for_case("inquest", release_hold("p/1/")));
+    applied(&target, erase("p/1/"));
+}
+
+static void a_held_prefix_prevents_only_the_erasures_that_it_does_not_follow(void **state)
+{
+    (void)state;
+    fixture_open(&target);
+    applied(&target, policy_init(POLICY));
+    applied(&target, hold_prefix("p/a-"));
+    applied(&target, encrypted(&target, put_text("p/a-1/x", "v")));
+    applied(&target, encrypted(&target, put_text("p/b-1/x", "v")));
+    compact_all(&source); /* so the erasures have later stamps than that hold */
+    applied(&source, erase("p/a-1/"));
+    applied(&source, erase("p/b-1/"));
+    applied(&source, hold_prefix("p/b-"));
+    assert_int_equal(install_rows(&target), 1);
+    assert_true(sr_subject_info_of(target.store->subjects, sr_bytes_of("p/a-1/")).has_key);
+    assert_false(sr_subject_info_of(target.store->subjects, sr_bytes_of("p/b-1/")).has_key);
+}
+
+static void a_release_keeps_the_history_that_a_prefix_holds(void **state)
+{
+    (void)state;
+    applied(&source, for_case("lawsuit", place_hold("p/1/")));
+    int64_t first = retained_from(&source, "p/1/a");
+    int64_t compacted = compact_all(&source);
+    applied(&source, for_case("inquiry", hold_prefix("p/")));
+    assert_int_equal(retained_from(&source, "p/2/a"), compacted);
+    apply_fails(&source, for_case("lawsuit", release_hold("p/1/")), SR_API_HOLD_HAS_HISTORY);
+    applied(&source, for_case("inquiry", place_hold("p/1/")));
+    applied(&source, for_case("lawsuit", release_hold("p/1/")));
+    assert_int_equal(retained_from(&source, "p/1/a"), first);
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_source, close_both)
@@ -308,6 +374,10 @@ int main(void)
         TEST(a_subject_with_a_hold_within_it_is_not_erased),
         TEST(a_restore_within_a_backup_extends_its_holds_to_the_point),
         TEST(a_store_that_has_lost_a_hold_does_not_open),
+        TEST(a_subject_is_held_until_its_last_case_is_closed),
+        TEST(a_takeover_releases_only_the_closed_case),
+        TEST(a_held_prefix_prevents_only_the_erasures_that_it_does_not_follow),
+        TEST(a_release_keeps_the_history_that_a_prefix_holds),
         TEST(holds_are_bounded),
         TEST(a_hundred_thousand_holds_fit),
     };

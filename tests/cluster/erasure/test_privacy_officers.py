@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests holds, erasures, and purges as those run them whose job they are, none of whom is an administrator:
+
+- ann and bea have the role privacy-officer;
+- portal has only the rule `erase`;
+- app reads and writes the records.
+"""
+
+import contextlib
+import datetime
+import json
+import os
+import pty
+import shlex
+import subprocess
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import start_with_subjects
+
+PERIOD = datetime.timedelta(days=3000)
+POLICY = {
+    "auth.required": True,
+    "storage.retention": [{"keys": "person/a-", "period": f"{PERIOD.days}d"}, {"keys": "person/old-", "period": "1s"}],
+    "access": {"users": [{"name": "app", "roles": ["care"]}, {"name": "portal", "roles": ["eraser"]},
+                         {"name": "ann", "roles": ["privacy-officer"]}, {"name": "bea", "roles": ["privacy-officer"]}],
+               "roles": [{"name": "care", "readwrite": [""]}, {"name": "eraser", "erase": ["person/a-"]}]}}
+
+
+class Office:
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def text(self, client, line):
+        return self.cluster.strongroom(*shlex.split(line), client=client).stdout
+
+    def rows(self, client, line):
+        return [json.loads(row) for row in self.text(client, line + " --json").splitlines()]
+
+    def error(self, client, line):
+        done = self.cluster.strongroom(*shlex.split(line), client=client, check=False)
+        assert done.returncode != 0, done.stdout
+        return done.stderr
+
+    def release(self, subject, case):
+        self.text("ann", f"hold release {subject} --case {case} --reason closed")
+        [action] = [one for one in self.rows("bea", "pending list") if one["kind"] == "release"]
+        assert action["case"] == case
+        self.text("bea", f"pending confirm {action['id']}")
+
+    def details(self, operation):
+        """Returns the details of the last audit entry of this operation."""
+        return audited.search(self.cluster, "--operation", operation, client="ann")[-1]["detail"]
+
+    def end_of_retention(self, key):
+        return datetime.datetime.fromisoformat(self.rows("app", f"history {key}")[0]["time"]) + PERIOD
+
+
+@pytest.fixture
+def office(deployment):
+    cluster, node = deployment.cluster, deployment.nodes[0]
+    cluster.nodes = [node]
+    node.grace_period_ms, node.administrators = None, ["root", "app"]
+    audited.configure([node])
+    for name in "root", "ann", "bea", "portal":
+        cluster.pki.client(name)
+    start_with_subjects(cluster)
+    cluster.apply_policy(POLICY)
+    made = Office(cluster)
+    for key in "a-1/notes", "a-1/plan", "a-2/notes", "b-1/notes":
+        made.text("app", f"put person/{key} confidential")
+    return made
+
+
+def milliseconds(time):
+    return round(time.timestamp() * 1000)
+
+
+def test_closing_one_case_leaves_the_hold_of_another(office):
+    office.text("ann", "hold place person/a-1/ --case inquest --reason order")
+    office.text("bea", "hold place person/a-1/ --case lawsuit --reason letter")
+    assert [hold["case"] for hold in office.rows("ann", "hold list")] == ["inquest", "lawsuit"]
+    assert [hold["reason"] for hold in office.rows("ann", "hold list --case inquest")] == ["order"]
+    office.release("person/a-1/", "lawsuit")
+    assert "legal hold" in office.error("ann", "erase person/a-1/ --reason request --yes")
+    assert office.rows("portal", "erase status person/a-1/")[0]["held"]
+    office.release("person/a-1/", "inquest")
+    office.text("ann", "erase person/a-1/ --reason request --yes")
+
+
+def test_a_prefix_holds_hidden_present_and_future_subjects(office):
+    office.text("ann", "erase person/a-2/ --reason request --yes")
+    office.text("ann", "hold place person/a- --prefix --case inquiry --reason order")
+    office.text("app", "put person/a-3/notes later")
+    for line in "erase person/a-1/ --yes", "erase person/a-3/ --yes", "pending confirm person/a-2/ --yes", "purge person/a-1/plan":
+        assert "legal hold" in office.error("bea", line + " --reason request")
+    assert [len(office.rows("ann", f"hold list person/{name}/")) for name in ("a-3", "b-1")] == [1, 0]
+    office.text("ann", "erase person/b-1/ --reason request --yes")
+    office.text("bea", "pending cancel person/a-2/ --reason held")
+    office.release("person/a-", "inquiry")
+    office.text("ann", "erase person/a-1/ --reason request --yes")
+
+
+def test_a_hold_that_covers_nothing_is_rejected(office):
+    place = "hold place --case claim --reason order "
+    for name, error in [("person/A-1/", "check the spelling"), ("person/A- --prefix", "check the spelling"), ("person/", "subject"),
+                        ("staff/ --prefix", "start of a subject"), ("person/a-1/no --prefix", "start of a subject"),
+                        ("person/* --prefix", "without a star")]:
+        assert error in office.error("ann", place + name)
+    assert office.rows("ann", "hold list") == []
+    office.text("app", "del person/a-2/notes")
+    office.text("ann", "erase person/b-1/ --reason request --yes")
+    for name in "person/a-2/", "person/b- --prefix", "person/expected/ --allow-empty":
+        office.text("ann", place + name)
+
+
+def test_a_confirmation_shows_the_reason_the_records_and_the_retention(office):
+    office.text("app", "put person/a-1/memo x")
+    office.text("app", "del person/a-1/memo")
+    until = office.end_of_retention("person/a-1/memo")
+    office.text("ann", "erase person/a-1/ --reason mistake --yes")
+    office.text("ann", "pending cancel person/a-1/ --reason mistake")  # this does not restart the period
+    shown = [office.text("ann", "erase person/a-1/ --reason 'request 9' --yes")]
+    assert office.cluster.nodes[0].stop() == 0
+    office.cluster.start()
+    [action] = office.rows("bea", "pending list")
+    assert (action["reason"], action["records"], action["retained_until_ms"]) == ("request 9", 2, milliseconds(until))
+    confirm = "pending confirm person/a-1/ --reason checked --yes"
+    assert "other than its requester" in office.error("ann", confirm)
+    shown += [office.text("bea", line) for line in ("pending list", "erase status", "erase status person/a-1/", confirm)]
+    for text in shown:
+        assert "request 9" in text and "2 current" in text and f"NOT ENDED, retained until {until:%FT%T}" in text
+    for operation in "erasure.erase", "erasure.confirm":
+        assert f"records=2 retained_until={until:%FT%T}" in office.details(operation)
+    assert office.rows("bea", "erase status person/a-1/")[0]["state"] == "complete"
+
+
+def test_a_confirmation_does_not_apply_to_a_request_that_replaced_the_reviewed_one(office):
+    office.text("ann", "erase person/a-1/ --reason first --yes")
+    with contextlib.ExitStack() as stack:
+        keyboard, terminal = pty.openpty()
+        stack.callback(os.close, keyboard)
+        stack.callback(os.close, terminal)
+        prompt = stack.enter_context(subprocess.Popen(
+            [STRONGROOM, "pending", "confirm", "person/a-1/", "--reason", "checked"], stdin=terminal, stderr=subprocess.PIPE,
+            text=True, env=office.cluster.environment(None, "bea")))
+        stack.callback(prompt.kill)
+        assert "first" in next(line for line in prompt.stderr if "reason:" in line or "Once their key" in line)
+        office.text("ann", "pending cancel person/a-1/ --reason mistake")
+        office.text("ann", "erase person/a-1/ --reason second --yes")
+        os.write(keyboard, b"person/a-1/\n")
+        assert prompt.wait(WAIT_TIMEOUT_S) == 1 and "since it was listed" in prompt.stderr.read()
+    assert office.rows("bea", "erase status person/a-1/")[0]["state"] == "hidden"
+
+
+def test_officers_purge_a_record_and_erase_what_is_due(office, tmp_path):
+    office.text("app", "put person/a-1/plan corrected")
+    until = office.end_of_retention("person/a-1/plan")
+    for decision in "cancel", "confirm":
+        office.text("ann", "purge person/a-1/plan --reason misfiled")
+        [action] = office.rows("bea", "pending list")
+        assert action["retained_until_ms"] == milliseconds(until)
+        office.text("bea", f"pending {decision} {action['id']}")
+    assert len(office.rows("app", "history person/a-1/plan")) == 1
+    for operation in "policy.purge", "pending.finish":
+        assert f"records=1 retained_until={until:%FT%T}" in office.details(operation)
+
+    office.text("app", "put person/old-1/notes x")
+    wait_for(lambda: office.rows("ann", "erase due"), "the subject to be due")
+    office.text("ann", "erase due --reason schedule --yes")
+    (tmp_path / "due").write_text("person/old-1/\n")
+    assert "retention: ended" in office.text("bea", f"pending confirm --from {tmp_path}/due --reason checked --yes")
+    assert office.details("erasure.confirm").endswith("records=1")
+
+
+def test_an_officer_lists_but_does_not_decide_other_actions(office):
+    office.cluster.strongroom("user", "grant-role", "portal", "care", client="root", check=False)
+    [action] = office.rows("ann", "pending list")
+    for decision in "confirm", "cancel":
+        office.error("ann", f"pending {decision} {action['id']}")
+    assert len(office.rows("ann", "pending list")) == 1
+    assert "permission denied" in office.error("ann", "get person/a-1/notes")
+
+
+def test_the_rule_erase_suffices_for_the_command(office, tmp_path):
+    def state():
+        return office.rows("portal", "erase status person/a-1/")[0]["state"]
+    office.text("portal", "erase person/a-1/ --reason request --yes")
+    assert state() == "hidden"
+    office.text("portal", "pending cancel person/a-1/ --reason mistake")
+    assert state() == "none"
+    office.cluster.apply_policy({"erasure.grace_period": 0})
+    assert office.rows("portal", "erase person/a-1/ --reason request --yes")[0]["complete"] and state() == "complete"
+    (tmp_path / "list").write_text("person/a-1/\nperson/a-2/\n")
+    assert office.rows("portal", f"erase --from {tmp_path}/list --reason request --yes")[0]["complete"]
+    assert {entry["outcome"] for entry in audited.search(office.cluster, "--user", "portal", client="ann")} == {"ok"}
+    for line in "erase person/b-1/ --reason request --yes", "erase status person/b-1/", "erase status", "hold list":
+        assert "administrator" in office.error("portal", line)
