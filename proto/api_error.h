@@ -316,7 +316,7 @@ enum sr_grpc_code {
     X(IDENTITY_REVOKED, PERMISSION_DENIED, "strongroom: the client's identity is revoked")         \
     X(ADMINISTRATOR_REVOKED, PERMISSION_DENIED,                                                    \
       "strongroom: this administrator is revoked, and can only revoke the administrator who did "  \
-      "that: see docs/operations/revoke.md")                                                       \
+      "that, whom the status page names")                                                          \
     X(IDENTITY_INVALID, INVALID_ARGUMENT,                                                          \
       "strongroom: name: must have 1 to 255 bytes, and no control characters")                     \
     X(IDENTITY_NOT_REVOKED, NOT_FOUND, "strongroom: name: this identity is not revoked")           \
