@@ -200,10 +200,10 @@ def test_a_corrupt_later_backup_is_a_loss_and_the_others_are_merged(site):
     cluster = site.cluster
     site.run()
     stop_standbys(site)
-    unwitnessed(cluster, "hold place person/1/ --case claim --reason case")
+    unwitnessed(cluster, "hold place person/1/ --allow-empty --case claim --reason case")
     back_up_changes(cluster)
     earlier = set(site.target.glob("*/incremental/*.sra"))
-    unwitnessed(cluster, "hold place person/2/ --case claim --reason case")
+    unwitnessed(cluster, "hold place person/2/ --allow-empty --case claim --reason case")
     back_up_changes(cluster)
     site.first.kill()
     start_standbys(site)
@@ -217,7 +217,7 @@ def test_the_changes_before_an_unreadable_full_backup_are_merged(site):
     cluster = site.cluster
     site.run()
     stop_standbys(site)
-    unwitnessed(cluster, "hold place person/1/ --case claim --reason case")
+    unwitnessed(cluster, "hold place person/1/ --allow-empty --case claim --reason case")
     back_up_changes(cluster)
     earlier = set(site.target.glob("*/full/*.srm"))
     run(cluster, "key rotate backup")
