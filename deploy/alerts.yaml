@@ -129,6 +129,13 @@ groups:
           summary: One identity has read unusually many subjects.
           description: "{{ $labels.identity }} has read {{ $value | humanize }} times audit.max_subjects_per_hour in {{ $labels.cluster }}."
           runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
+      - alert: StrongroomAttackSuspected
+        expr: max by (cluster, cluster_id) (strongroom_administrators_revoked * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
+        labels: {severity: critical, condition: revoked}
+        annotations:
+          summary: An administrator is revoked.
+          description: "{{ $value }} administrators of {{ $labels.cluster }} are revoked, and cannot cancel pending actions."
+          runbook_url: "docs/operations/alerts.md#strongroomattacksuspected"
   - name: strongroom-backups
     rules:
       - record: strongroom:node_with_leader

@@ -147,6 +147,21 @@ static bool has_put(const Strongroom__Command *command)
            sr_command_puts(command);
 }
 
+/* The holder of a stolen certificate can raise an alarm, so none may block the response to that. */
+static bool locks_out_thief(const Strongroom__V1__PolicyChange *change)
+{
+    switch (change->change_case) {
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE_IDENTITY:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_REINSTATE_IDENTITY:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_CLOSE_EMERGENCY:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_EXPIRE_EMERGENCY:
+        return true;
+    default:
+        return false;
+    }
+}
+
 enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
                                           const Strongroom__Command *command)
 {
@@ -164,10 +179,8 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
         return SR_API_NONE; /* a backup may need it */
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
-        (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE ||
-         command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CLOSE_EMERGENCY ||
-         command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_EXPIRE_EMERGENCY)) {
-        return SR_API_NONE; /* the holder of a stolen certificate can raise an alarm */
+        locks_out_thief(command->policy)) {
+        return SR_API_NONE;
     }
     if ((alarms & SR_ALARM_CORRUPT) != 0) {
         return SR_API_CORRUPT;

@@ -160,6 +160,17 @@ def test_the_policy_limits_emergencies(cluster):
     assert "above 0" in cluster.error("officer", "emergency open person/1/ --reason off")
 
 
+def test_an_alarm_does_not_keep_a_thief_from_being_revoked(cluster):
+    node = cluster.nodes[0]
+    cluster.run("root", "identity revoke officer --reason stolen")
+    with node.channel() as channel:
+        alarm = m.AlarmRequest(action="ACTIVATE", alarm="CORRUPT", memberID=node.status().header.member_id)
+        channel.unary_unary("/etcdserverpb.Maintenance/Alarm")(alarm.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+    # The revocation closes officer's connections in the background, so a call can fail.
+    wait_for(lambda: cluster.strongroom(*"identity revoke root --reason stolen".split(), client="officer", check=False)
+             and metric(node, "administrators_revoked") == 2, "the revocation of the thief")
+
+
 def test_compaction_needs_its_role(cluster):
     assert "needs the role compact" in cluster.etcdctl("compaction", "3", check=False).stderr
     cluster.run("root", "role add compact")

@@ -39,6 +39,7 @@ CASES = {
     "AttackSuspected:widened": (70, "access_widened_timestamp_seconds", "1000", "500", {}),
     "AttackSuspected:emergency": (1, "emergency_accesses", "1", "0", {}),
     "AttackSuspected:mass_read": (1, "subjects_read_ratio", "1.1", "1", {}),
+    "AttackSuspected:revoked": (1, "administrators_revoked", "1", "0", {}),
     "BackupLate:full": (7, 'backup_last_success_timestamp_seconds,type="full"', "-37000", "-18000", {}),
     "BackupLate:first": (32, 'backup_last_success_timestamp_seconds,type="full"', "0", "1", {}),
     "BackupLate:incremental": (7, "backup_lag_seconds", "301", "20", {}),

@@ -506,7 +506,7 @@ static void a_write_that_follows_auth_enable_in_the_log_is_identified(void **sta
     succeeds(finished(world, write));
 }
 
-static void administrators_change_the_cluster_but_no_users(void **state)
+static void administrators_need_no_user_except_for_records(void **state)
 {
     struct world *world = *state;
     char *administrators[] = {text("tester")};
@@ -517,7 +517,7 @@ static void administrators_change_the_cluster_but_no_users(void **state)
     world->policy.cluster.administrators = administrators;
     world->policy.cluster.administrators_count = 1;
     succeeds(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base));
-    expect_error(add_user(world, "", "mine", "mine"), SR_API_USER_EMPTY);
+    succeeds(add_user(world, "", "other", "other"));
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
     administrators[0] = text("stand-in");
     const char *root = token_of(log_in(world, "root", "root"));
@@ -1189,7 +1189,7 @@ int main(void)
         TEST(concurrent_guesses_do_not_outrun_the_lockout),
         TEST(a_failure_counts_although_consensus_was_busy),
         TEST(a_certificate_authenticates_the_user_of_its_name),
-        TEST(administrators_change_the_cluster_but_no_users),
+        TEST(administrators_need_no_user_except_for_records),
         TEST(hashes_need_permission_to_read_everything),
         TEST(a_denial_waits_until_the_node_is_up_to_date),
         TEST(a_read_is_authorized_after_its_read_index),
