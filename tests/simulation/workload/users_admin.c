@@ -15,9 +15,13 @@ struct span users_pick_span(struct world *world)
 static struct call turn_on(const struct permissions *permissions)
 {
     const struct permissions_user *root = &permissions->users[PERMISSIONS_ROOT];
+    const struct permissions_role *role = &permissions->roles[PERMISSIONS_ROOT];
     struct call call = {.kind = CALL_ENABLE, .user = PERMISSIONS_ROOT, .role = PERMISSIONS_ROOT};
     if (!root->has_role[PERMISSIONS_ROOT]) {
         call.kind = root->password == 0 ? CALL_ADD_USER : CALL_GRANT_ROLE;
+    } else if (role->granted[0][0] == 0) { /* the other workloads use protected keys as root */
+        call.kind = role->exists ? CALL_GRANT : CALL_ADD_ROLE;
+        call.granted = PERMISSIONS_READ | PERMISSIONS_WRITE;
     }
     return call;
 }

@@ -197,6 +197,10 @@ static Authpb__Permission *permission_of(struct builder *builder)
     permission->permtype = types[builder->call->granted];
     permission->key = key_of(builder->call->span.from);
     permission->range_end = end_of(builder->call->span);
+    if (builder->call->role == PERMISSIONS_ROOT) { /* its only grant is on all keys */
+        static uint8_t zero[] = {0};
+        permission->key = permission->range_end = (ProtobufCBinaryData){sizeof(zero), zero};
+    }
     return permission;
 }
 

@@ -226,7 +226,7 @@ static void administrators_need_no_role_for_the_cluster(void **state)
     apply_fails(fixture, command, SR_API_USER_EMPTY);
     command = as("", add_user("me", "h"));
     command->user->administrator = true;
-    apply_fails(fixture, command, SR_API_USER_EMPTY);
+    applied(fixture, command);
 }
 
 /* Every operation of a transaction is authorized, in both branches and at any depth. */
