@@ -6,6 +6,7 @@
 #include "node/admin/admin.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "base/alloc.h"
 #include "node/admin/home_page.h"
@@ -23,11 +24,33 @@ struct sr_admin {
     struct sr_admin *loopback; /* the server for loopback_listen, or NULL */
 };
 
+/* Whether a web page may have pointed the name in @host at this port (DNS rebinding). It cannot do
+ * that with an IP address or with localhost. The port number is ignored, because a tunnel changes
+ * it. */
+static bool is_foreign_host(const char *host)
+{
+    static const char localhost[] = "localhost";
+    if (host == NULL || host[0] == '[') { /* not from a browser, or an IPv6 address */
+        return false;
+    }
+    size_t size = strcspn(host, ":");
+    bool is_ipv4 = strspn(host, "0123456789.") == size;
+    bool is_localhost = size == strlen(localhost) && strncasecmp(host, localhost, size) == 0;
+    return !is_ipv4 && !is_localhost;
+}
+
 /* On a TLS port, a client without a certificate gets at most the status code of a probe. */
 static bool on_page(void *arg, struct sr_rpc_page *page)
 {
     static const char denial[] = "a client certificate of the CA in admin.tls.ca is required\n";
     const struct sr_admin *admin = arg;
+    /* With TLS, a browser itself rejects a name that the node's certificate lacks. Prometheus can
+     * verify one name and send another, so a check there would only stop monitoring. */
+    if (!admin->has_tls && is_foreign_host(page->host)) {
+        page->status = 403;
+        sr_buf_append_text(&page->body, "the Host header must be localhost or an IP address\n");
+        return true;
+    }
     bool is_unauthenticated = admin->has_tls && page->is_anonymous;
     bool is_probe = strcmp(page->path, "/livez") == 0 || strcmp(page->path, "/readyz") == 0;
     if (is_unauthenticated && !(is_probe && admin->options.unauthenticated_probes)) {

@@ -23,6 +23,7 @@
 struct sr_rpc_page {
     const char *path;  /* "/health" */
     const char *query; /* "exclude=NOSPACE"; "" when there is none */
+    const char *host;  /* the Host header of HTTP/1, as "localhost:2382"; NULL when there is none */
     bool is_anonymous; /* the client presented no certificate */
     unsigned status;   /* initially 200; may be set to 403 or 503 */
     const char *type;  /* the content type; a string literal */

@@ -24,7 +24,7 @@ void rpc_transfer_add_header(struct rpc_call *call, const char *name, const char
 }
 
 /* Returns the value, or NULL. */
-static const char *header(const struct rpc_call *call, const char *name)
+const char *rpc_transfer_header(const struct rpc_call *call, const char *name)
 {
     const char *all = (const char *)call->transfer_headers.data;
     for (size_t at = 0; at < call->transfer_headers.size;) {
@@ -72,19 +72,19 @@ static void describe(struct sr_call *public_call, int64_t size, const uint8_t di
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     struct rpc_transfer *transfer = sr_container(public_call->http, struct rpc_transfer, http);
-    const char *condition = header(call, "if-range");
+    const char *condition = rpc_transfer_header(call, "if-range");
     int64_t first = 0;
     int64_t end = size;
     snprintf(transfer->etag, sizeof(transfer->etag), "\"%" PRId64 "-%s\"", size,
              sr_hex(digest, 32, (char[65]){0}));
-    const char *tags = header(call, "if-match");
+    const char *tags = rpc_transfer_header(call, "if-match");
     if (tags != NULL && strcmp(tags, "*") != 0 && strstr(tags, transfer->etag) == NULL) {
         memcpy(transfer->status, "412", 4);
         return;
     }
     bool has_range = call->method == RPC_GET &&
                      (condition == NULL || strcmp(condition, transfer->etag) == 0) &&
-                     parse_range(header(call, "range"), size, &first, &end);
+                     parse_range(rpc_transfer_header(call, "range"), size, &first, &end);
     memcpy(transfer->status, !has_range ? "200" : first < end ? "206" : "416", 4);
     if (has_range && first < end) {
         snprintf(transfer->content_range, sizeof(transfer->content_range),
@@ -170,13 +170,14 @@ void rpc_transfer_end_of_request(struct rpc_call *call)
 /* Returns why the headers of an upload are invalid, or NULL. Ignoring one could destroy a blob. */
 static const char *parse_upload(const struct rpc_call *call, struct sr_http *http)
 {
-    const char *match = header(call, "if-match");
-    const char *none = header(call, "if-none-match");
-    const char *coding = header(call, "transfer-encoding");
+    const char *match = rpc_transfer_header(call, "if-match");
+    const char *none = rpc_transfer_header(call, "if-none-match");
+    const char *coding = rpc_transfer_header(call, "transfer-encoding");
     char size[20];
     char digest[65];
     int end = 0;
-    if (header(call, "content-range") != NULL || header(call, "content-encoding") != NULL ||
+    if (rpc_transfer_header(call, "content-range") != NULL ||
+        rpc_transfer_header(call, "content-encoding") != NULL ||
         (coding != NULL && strcasecmp(coding, "chunked") != 0) || call->call.cancels_request) {
         return "strongroom: a PUT cannot be partial, encoded, or canceled";
     }
@@ -231,8 +232,8 @@ const char *rpc_transfer_begin(struct rpc_call *call)
  * It would use the proxy's certificate, but cannot choose the Host. */
 bool rpc_transfer_is_from_browser(const struct rpc_call *call)
 {
-    const char *host = header(call, "host");
-    if (header(call, "sec-fetch-site") != NULL) {
+    const char *host = rpc_transfer_header(call, "host");
+    if (rpc_transfer_header(call, "sec-fetch-site") != NULL) {
         return true;
     }
     if (host == NULL || host[0] == '[') {

@@ -29,6 +29,8 @@ static inline struct rpc_transfer *rpc_transfer_of(const struct rpc_call *call)
 
 /* Keeps a header that request_headers.c does not know. */
 void rpc_transfer_add_header(struct rpc_call *call, const char *name, const char *value);
+/* Returns the value of such a header, which @call owns, or NULL. @name is in lowercase. */
+const char *rpc_transfer_header(const struct rpc_call *call, const char *name);
 /* Makes @call, whose path starts with RPC_TRANSFER_PATH, a transfer. Returns why it is invalid, or
  * NULL. */
 const char *rpc_transfer_begin(struct rpc_call *call);

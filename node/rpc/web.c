@@ -376,6 +376,7 @@ static void respond_with_page(struct rpc_call *call)
     }
     struct sr_rpc_page page = {.path = path,
                                .query = query == NULL ? "" : query,
+                               .host = rpc_transfer_header(call, "host"),
                                .is_anonymous = call->call.is_anonymous,
                                .status = 200,
                                .type = "text/plain"};

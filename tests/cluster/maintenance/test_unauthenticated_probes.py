@@ -24,7 +24,7 @@ def first_response(port, alpn=None):
     context.set_alpn_protocols([alpn or "none"])
     plain = socket.create_connection(("127.0.0.1", port), timeout=WAIT_TIMEOUT_S)
     with context.wrap_socket(plain) if alpn else plain as connection:
-        connection.sendall(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
+        connection.sendall(b"GET /livez HTTP/1.1\r\nHost: 10.1.2.3:2381\r\n\r\n")
         return connection.recv(4096)
 
 

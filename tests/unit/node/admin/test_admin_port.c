@@ -68,8 +68,8 @@ static int request(const char *method, const char *path)
 {
     char text[256];
     snprintf(text, sizeof(text),
-             "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", method,
-             path);
+             "%s %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+             method, path);
     return exchange(text);
 }
 
@@ -483,6 +483,29 @@ static void test_only_the_admin_port_accepts_its_own_certificate(void **state)
     client_port = NULL;
 }
 
+static int request_status_of(const char *host)
+{
+    char text[256];
+    snprintf(text, sizeof(text), "GET /status HTTP/1.1\r\nHOST: %s\r\nConnection: close\r\n\r\n",
+             host);
+    return exchange(text);
+}
+
+static void test_a_foreign_host_is_rejected(void **state)
+{
+    (void)state;
+    static const char *const local[] = {"LocalHost:9", "127.0.0.1:2382", "10.1.2.3", "[::1]:2382"};
+    static const char *const foreign[] = {"rebound.example:2382", "localhost.example",
+                                          "127.0.0.1.example", "intranet", "local"};
+    for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++) {
+        assert_int_equal(request_status_of(local[i]), 200);
+    }
+    for (size_t i = 0; i < sizeof(foreign) / sizeof(foreign[0]); i++) {
+        assert_int_equal(request_status_of(foreign[i]), 403);
+        assert_null(strstr(body(), "cluster_id"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +519,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_metrics_type, start, stop),
         cmocka_unit_test_setup_teardown(test_serves_only_pages, start, stop),
         cmocka_unit_test_setup_teardown(test_other_origins_cannot_read_pages, start, stop),
+        cmocka_unit_test_setup_teardown(test_a_foreign_host_is_rejected, start, stop),
         cmocka_unit_test_setup_teardown(test_connection_limit, start, stop),
         cmocka_unit_test_setup_teardown(test_address_taken, start, stop),
         cmocka_unit_test_setup_teardown(test_tls, start_with_tls, stop_with_tls),
