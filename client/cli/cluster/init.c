@@ -98,6 +98,10 @@ static json_t *report_protections(const struct plan *plan)
             printf("# Off: %s (%s): %s.\n", rows[i].name, rows[i].option, rows[i].effect);
         }
     }
+    if (!output_is_json()) {
+        puts("# Each master key is a file on its node. If it shares a disk with the data, a thief\n"
+             "# can read that disk: move the key to a key service (docs/operations/keys.md).");
+    }
     return off;
 }
 

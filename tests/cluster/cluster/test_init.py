@@ -42,6 +42,12 @@ def test_init_prints_the_documented_commands():
     assert json.loads(run(*words.split(), "--json").stdout)["commands"] == rest.splitlines()
 
 
+def test_the_guide_lists_what_its_command_leaves_off():
+    page = (pathlib.Path(__file__).parents[3] / "docs/operations/install.md").read_text()
+    printed = run(*re.search(r"^strongroom (cluster init .*)", page, re.M)[1].split()).stdout
+    assert re.findall("# Off: .*", page) == re.findall("# Off: .*", printed) != []
+
+
 def test_init_with_standbys():
     three = [*INIT, "--node=c,c,c"]
     standbys = [f"--standby=s{i},z{i},s{i}" for i in range(4)]
