@@ -69,13 +69,26 @@ static void describe_call(struct sr_audit_description *description,
     sr_audit_describe(description, sr_audit_describe_choice(description, &change->base));
 }
 
+/* The compliance report finds the widened grants by this detail. */
+static void describe_widening(struct sr_audit_description *description,
+                              const Strongroom__AuthChange *change)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    sr_access_change_describe(change, &text);
+    sr_buf_append_u8(&text, 0);
+    sr_audit_detail_text(description, "widens", (const char *)text.data);
+}
+
 int sr_access_audit_change(struct sr_policy_step *step, const Strongroom__AuthChange *change,
-                           const char *requester)
+                           const char *requester, bool widens)
 {
     struct sr_audit_description *description = sr_step_entry(step);
     sr_audit_description_clear(description);
     describe_call(description, change);
     sr_audit_detail_text(description, "requester", requester);
+    if (widens) {
+        describe_widening(description, change);
+    }
     SR_TRY(sr_audit_after(step->store, step->command, SR_API_NONE, step->err));
     sr_audit_before(step->store);
     return SR_OK;
@@ -84,10 +97,7 @@ int sr_access_audit_change(struct sr_policy_step *step, const Strongroom__AuthCh
 void sr_access_describe(const struct sr_policy_step *step,
                         const Strongroom__V1__PendingAction *action)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    sr_access_change_describe(action->access, &text);
-    sr_buf_append_u8(&text, 0);
-    sr_audit_detail_text(sr_step_entry(step), "widens", (const char *)text.data);
+    describe_widening(sr_step_entry(step), action->access);
 }
 
 static int widen(struct sr_policy_step *step, const Strongroom__AuthChange *change)
@@ -105,7 +115,7 @@ int sr_access_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingActi
         step->next.widened_ms = widened_ms;
         return SR_OK;
     }
-    SR_TRY(sr_access_audit_change(step, action->access, action->requester));
+    SR_TRY(sr_access_audit_change(step, action->access, action->requester, true));
     sr_step_name_action(step, step->operation, action);
     sr_access_describe(step, action);
     return SR_OK;
@@ -124,7 +134,9 @@ static bool is_same_change(const Strongroom__V1__PendingAction *a,
 int sr_access_request(struct sr_policy_step *step, Strongroom__AuthChange *change)
 {
     if (step->current->erasure.grace_period_ms == 0) {
-        return widen(step, change); /* the command's own audit entry describes it */
+        describe_call(sr_step_entry(step), change);
+        describe_widening(sr_step_entry(step), change);
+        return widen(step, change);
     }
     if (!sr_access_action_is_valid(change)) {
         step->error = SR_API_REQUEST_TOO_LARGE;

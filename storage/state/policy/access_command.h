@@ -21,9 +21,9 @@ bool sr_access_command_widens(struct sr_store *store, const Strongroom__Command 
 bool sr_access_action_is_valid(const Strongroom__AuthChange *change);
 
 /* Writes an audit entry such as "auth.user_grant" for @change, which @step has made for @requester.
- * That clears the description of the step's own entry. */
+ * @widens marks it as a widened grant. That clears the description of the step's own entry. */
 int sr_access_audit_change(struct sr_policy_step *step, const Strongroom__AuthChange *change,
-                           const char *requester);
+                           const char *requester, bool widens);
 
 /* As in step_internal.h. The request is for a change that widens access. */
 int sr_access_request(struct sr_policy_step *step, Strongroom__AuthChange *change);

@@ -21,6 +21,7 @@ struct trial {
     struct sr_arena arena;
     Strongroom__AuthState *users;
     struct sr_access_changes changes;
+    struct sr_buf is_widening; /* one byte for each change that was tried */
     bool widens;
     enum sr_api_error error;
 };
@@ -28,6 +29,7 @@ struct trial {
 static void trial_close(struct trial *trial)
 {
     sr_access_changes_close(&trial->changes);
+    sr_buf_close(&trial->is_widening);
     sr_arena_close(&trial->arena);
 }
 
@@ -48,6 +50,7 @@ static void try_changes(struct trial *trial, struct sr_policy_step *step, bool d
             Strongroom__V1__PendingAction action = SR_ACTION(ACCESS, access, change);
             sr_access_describe(step, &action);
         }
+        sr_buf_append_u8(&trial->is_widening, widens);
         trial->widens |= widens;
         trial->error =
             sr_users_execute(&trial->arena, trial->users, &step->policy.auth, change, &is_changed);
@@ -108,7 +111,8 @@ static int apply_access(struct sr_policy_step *step, const char *requester)
         return SR_OK;
     }
     for (size_t i = 0; i < trial.changes.count; i++) {
-        SR_TRY(sr_access_audit_change(step, &trial.changes.list[i], requester));
+        SR_TRY(sr_access_audit_change(step, &trial.changes.list[i], requester,
+                                      trial.is_widening.data[i] != 0));
     }
     step->is_changed = true;
     if (trial.widens) {
