@@ -11,7 +11,7 @@ strongroom_library(sr_api
         blob/blob.c blob/http.c
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
         cluster/switchover.c
-        encryption/rotation.c
+        encryption/placement.c encryption/rotation.c
         erasure/erasure.c
         failover/failover.c
         history/history.c

@@ -1,14 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """The compliance report in a browser."""
 
+import base64
+import re
+
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
 from harness.audit.report_cluster import deployment  # noqa: F401
 from monitoring.browser import Browser
 
+EXCESS = "[...document.querySelectorAll('html, div')].map(e => e.scrollWidth - e.clientWidth)"
+A4_POINTS = (595, 842)
+PRINTABLE_PIXELS = {"width": 680, "height": 1009}  # A4 without the report's margins
 
-def test_no_table_is_wider_than_a_laptop_screen(deployment, tmp_path):  # noqa: F811
+
+def test_the_report_fits_a_laptop_screen_and_a4(deployment, tmp_path):  # noqa: F811
     report = tmp_path / "report.html"
     report.write_text(deployment.cluster.strongroom("audit", "report", "--prefix", "person/", "-o", "html", check=False).stdout)
     options = webdriver.ChromeOptions()
@@ -16,5 +23,11 @@ def test_no_table_is_wider_than_a_laptop_screen(deployment, tmp_path):  # noqa: 
         options.add_argument(flag)
     with Browser(service=Service("/usr/bin/chromedriver"), options=options) as browser:
         browser.get(report.as_uri())
-        excess = browser.value("[...document.querySelectorAll('html, div')].map(e => e.scrollWidth - e.clientWidth)")
-    assert len(excess) > 10 and max(excess) <= 0, excess
+        on_screen = browser.value(EXCESS)
+        pdf = base64.b64decode(browser.execute_cdp_cmd("Page.printToPDF", {"preferCSSPageSize": True})["data"])
+        browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
+        browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {**PRINTABLE_PIXELS, "deviceScaleFactor": 1, "mobile": False})
+        on_paper = browser.value(EXCESS)
+    assert len(on_screen) > 10 and max(on_screen + on_paper) <= 0, (on_screen, on_paper)
+    size = re.search(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)", pdf).groups()
+    assert all(abs(float(found) - wanted) < 2 for found, wanted in zip(size, A4_POINTS))

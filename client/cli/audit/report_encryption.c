@@ -1,76 +1,94 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the report sections on encryption, key rotation, and erasure.
+ * Builds the report sections on encryption and on key rotation.
+ *
+ * Encryption is always on, so a stolen disk is readable exactly if it also has the master key. Only
+ * the node can compare their disks. An operator's statement is quoted, but proves nothing.
  */
-#include <inttypes.h>
 #include <string.h>
 
-#include "base/rfc3339.h"
 #include "client/cli/audit/report.h"
-#include "client/cli/erasure/erase_print.h"
-#include "client/cli/erasure/hold.h"
 #include "proto/backup_service.pb-c.h"
-#include "proto/encryption.pb-c.h"
-#include "proto/erasure.pb-c.h"
 #include "storage/encryption/archive_key.h"
 
-typedef void key_row(struct report *report, json_t *rows, const char *member,
-                     const Strongroom__V1__Key *key);
+#define REMEDY_MOVE_KEY                                                                            \
+    "Move the master key to a key service or another disk, and rotate it "                         \
+    "(docs/operations/keys.md)."
+#define REMEDY_SHOW_KEY                                                                            \
+    "File evidence of where the key is stored, such as the key service's policy, with this "       \
+    "report."
 
-static void list_keys(struct report *report, const char *title, key_row *add)
+const Strongroom__V1__KeyListResponse *report_list_keys(struct report *report, size_t index,
+                                                        bool locates)
 {
-    json_t *rows = report_add_table(report, title, "strongroom key list");
-    for (size_t i = 0; i < report->members->n_members; i++) {
-        const Strongroom__V1__KeyListResponse *list =
-            report_call_member(report, i, "/strongroom.v1.Encryption/List",
-                               &strongroom__v1__key_list_response__descriptor);
-        for (size_t k = 0; list != NULL && k < list->n_keys; k++) {
-            add(report, rows, list->node, list->keys[k]);
-        }
-    }
+    Strongroom__V1__KeyListRequest request = STRONGROOM__V1__KEY_LIST_REQUEST__INIT;
+    request.locate = locates;
+    return report_call_member(report, index, "/strongroom.v1.Encryption/List", &request.base,
+                              &strongroom__v1__key_list_response__descriptor);
 }
 
-static void add_decryption_key(struct report *report, json_t *rows, const char *member,
-                               const Strongroom__V1__Key *key)
+/* Adds the finding on the location of a master key, and returns its result. */
+static enum report_result check_master_key(struct report *report, const char *member,
+                                           const Strongroom__V1__Key *key)
 {
-    bool is_master = strcmp(key->kind, "master") == 0;
-    if (is_master || strcmp(key->kind, "recovery") == 0) {
-        report_add_row(rows, "{so ss so so so so}", "member", report_json_text(member), "decrypts",
-                       is_master ? "its disk" : "its backups", "key", report_json_text(key->kind),
-                       "fingerprint", report_json_text(key->fingerprint), "source",
-                       report_json_text(key->source), "algorithm",
-                       report_json_text(is_master ? "AES-256" : key->algorithm));
+    if (strcmp(key->location, "other disk") == 0) {
+        report_prove(report,
+                     "The master key of %s is on another disk than its data. A thief who takes "
+                     "both can read the data.",
+                     member);
+        return REPORT_PROVED;
     }
-    if (strcmp(key->algorithm, SR_RECOVERY_X25519) == 0) {
-        report_add_finding(report, REPORT_NOTE,
-                           "The backups of %s are encrypted for a recovery key that is not hybrid "
-                           "(%s). A future quantum computer could decrypt a copy of them.",
-                           member, key->fingerprint);
+    if (*key->location != 0) {
+        report_not_met(report, REMEDY_MOVE_KEY,
+                       "The master key of %s is part of its %s, so a copy includes it.", member,
+                       key->location);
+        return REPORT_NOT_MET;
     }
-    bool is_command = is_master && strcmp(key->source, "encryption.master_key.command") == 0;
-    if (is_command && report->key_service != NULL) {
-        report_add_finding(report, REPORT_NOTE,
-                           "The master key of %s comes from a command. The operator states that it "
-                           "uses the following service, which this report has not verified: %s",
-                           member, report->key_service);
-    } else if (is_command) {
-        report_add_finding(
-            report, REPORT_UNKNOWN,
-            "The master key of %s comes from a command, whose source this report cannot determine. "
-            "If it is a key service, specify it with --key-service.",
-            member);
-    } else if (key->stored_with_data) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "The master key of %s is in its data directory or a backup target, so a "
-                           "copy includes it.",
-                           member);
-    } else if (is_master) {
-        report_add_finding(
-            report, REPORT_NOTE,
-            "The master key of %s is on its machine. A thief who also takes the disk "
-            "with that key can read the data.",
+    if (strcmp(key->source, "encryption.master_key.command") != 0) {
+        report_not_verifiable(report, REMEDY_SHOW_KEY,
+                              "The master key of %s is provided by its machine, from storage that "
+                              "the node cannot identify.",
+                              member);
+    } else if (report->key_service != NULL) {
+        report_not_verifiable(
+            report, REMEDY_SHOW_KEY,
+            "The master key of %s comes from a command. The operator states that it uses the "
+            "following service, which this report has not verified: %s",
+            member, report->key_service);
+    } else {
+        report_not_verifiable(
+            report, REMEDY_SHOW_KEY,
+            "The master key of %s comes from a command, whose source this report cannot determine.",
             member);
     }
+    return REPORT_NOT_VERIFIABLE;
+}
+
+/* Lists the keys that decrypt a member's disk and backups. Returns the result of its master key. */
+static enum report_result add_decryption_keys(struct report *report, json_t *rows,
+                                              json_t *classic_keys,
+                                              const Strongroom__V1__KeyListResponse *list)
+{
+    enum report_result result = REPORT_NOT_VERIFIABLE;
+    for (size_t i = 0; list != NULL && i < list->n_keys; i++) {
+        const Strongroom__V1__Key *key = list->keys[i];
+        bool is_master = strcmp(key->kind, "master") == 0;
+        if (is_master || strcmp(key->kind, "recovery") == 0) {
+            report_add_row(rows, "{so ss so so so so}", "member", report_json_text(list->node),
+                           "decrypts", is_master ? "its disk" : "its backups", "key",
+                           report_json_text(key->kind), "fingerprint",
+                           report_json_text(key->fingerprint), "source",
+                           report_json_text(key->source), "algorithm",
+                           report_json_text(is_master ? "AES-256" : key->algorithm));
+        }
+        if (strcmp(key->algorithm, SR_RECOVERY_X25519) == 0) {
+            report_add_name(classic_keys, sr_bytes_of(key->fingerprint));
+        }
+        if (is_master) {
+            result = check_master_key(report, list->node, key);
+        }
+    }
+    return result;
 }
 
 /* The finding outlasts the backups, as their copies and moved audit entries do. */
@@ -83,8 +101,8 @@ static void check_earlier_keys(struct report *report)
     for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
         if (chain->kind == SR_ARCHIVE_FULL && chain->keys_since > 0) {
-            report_add_finding(
-                report, REPORT_NOTE,
+            report_note(
+                report,
                 "The recovery keys have changed. The earlier keys still decrypt what was stored at "
                 "%s before, as could a future quantum computer unless they were hybrid.",
                 chain->target);
@@ -94,13 +112,40 @@ static void check_earlier_keys(struct report *report)
 
 void report_encryption(struct report *report)
 {
-    report_add_finding(
-        report, REPORT_OK,
-        "Without the keys below, yes. Values, key names, and logs are encrypted with AES-256, on "
-        "disk and in backups, and no setting disables this. The number and sizes of records are "
-        "visible. A disk together with its master key also decrypts the backups, as do the "
-        "recovery keys that were in use when each was made.");
-    list_keys(report, "Decryption keys", add_decryption_key);
+    static const struct {
+        const char *conclusion, *reason;
+    } conclusions[REPORT_RESULT_COUNT] = {
+        [REPORT_NOT_MET] = {"No", "the master key is stored with the data"},
+        [REPORT_NOT_VERIFIABLE] = {"Unknown",
+                                   "the data is encrypted, but the master key was not located"},
+        [REPORT_PROVED] = {"Yes", "the data is encrypted, and the master key is on another disk"}};
+    json_t *members[REPORT_RESULT_COUNT];
+    for (size_t i = 0; i < REPORT_RESULT_COUNT; i++) {
+        members[i] = report_new_names(report);
+    }
+    json_t *classic_keys = report_new_names(report);
+    json_t *rows = report_add_table(report, "Decryption keys", "strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        enum report_result result =
+            add_decryption_keys(report, rows, classic_keys, report_list_keys(report, i, true));
+        report_add_name(members[result], sr_bytes_of(member_name(report->members->members[i])));
+    }
+    for (size_t i = REPORT_NOT_MET; i >= REPORT_PROVED; i--) {
+        if (json_object_size(members[i]) > 0) {
+            report_conclude(report, "%s for %s: %s.", conclusions[i].conclusion,
+                            report_names(report, members[i]), conclusions[i].reason);
+        }
+    }
+    report_note(report, "Values, key names, and logs are encrypted with AES-256, on disk and in "
+                        "backups, and no setting disables this. The number and sizes of records "
+                        "are visible. A disk together with its master key also decrypts the "
+                        "backups, as do the recovery keys that were in use when each was made.");
+    if (json_object_size(classic_keys) > 0) {
+        report_note(report,
+                    "The backups are encrypted for a recovery key that is not hybrid (%s). A "
+                    "future quantum computer could decrypt a copy of them.",
+                    report_names(report, classic_keys));
+    }
     check_earlier_keys(report);
 }
 
@@ -112,149 +157,53 @@ static void add_age(struct report *report, json_t *rows, const char *member,
                    "state", report_json_text(key->state), "since",
                    report_json_time(key->created_ms), "due", report_json_time(key->due_ms));
     if (*key->blocked_reason != 0) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "The rotation of the %s key of %s is blocked: %s", key->kind, member,
-                           key->blocked_reason);
+        report_not_met(report, "Remove that cause; the rotation then continues.",
+                       "The rotation of the %s key of %s is blocked: %s", key->kind, member,
+                       key->blocked_reason);
     } else if (key->due_ms != 0 && key->due_ms < report->now_ms) {
-        report_add_finding(report, REPORT_ATTENTION, "The %s key of %s is overdue for rotation.",
-                           key->kind, member);
+        report_not_met(report, "Rotate it (docs/operations/keys.md).",
+                       "The %s key of %s is overdue for rotation.", key->kind, member);
     }
 }
 
 void report_key_rotation(struct report *report)
 {
-    list_keys(report, "Keys", add_age);
-    report_check_audit_coverage(report);
+    struct {
+        const char *kind;
+        uint64_t since_ms; /* of the oldest active key; 0: none is known */
+    } oldest[] = {{"master", 0}, {"data", 0}, {"backup", 0}};
+    const size_t kind_count = sizeof(oldest) / sizeof(oldest[0]);
+    uint64_t due_ms = UINT64_MAX;
+    json_t *rows = report_add_table(report, "Keys", "strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__KeyListResponse *list = report_list_keys(report, i, false);
+        for (size_t k = 0; list != NULL && k < list->n_keys; k++) {
+            const Strongroom__V1__Key *key = list->keys[k];
+            add_age(report, rows, list->node, key);
+            due_ms = key->due_ms != 0 && key->due_ms < due_ms ? key->due_ms : due_ms;
+            for (size_t n = 0; key->created_ms != 0 && n < kind_count; n++) {
+                if (strcmp(key->kind, oldest[n].kind) == 0 && strcmp(key->state, "active") == 0 &&
+                    (oldest[n].since_ms == 0 || key->created_ms < oldest[n].since_ms)) {
+                    oldest[n].since_ms = key->created_ms;
+                }
+            }
+        }
+    }
+    for (size_t n = 0; n < kind_count; n++) {
+        if (oldest[n].since_ms != 0) {
+            report_conclude(report, "Oldest %s key in use: %s.", oldest[n].kind,
+                            report_date(report, oldest[n].since_ms));
+        }
+    }
+    if (due_ms != UINT64_MAX) {
+        report_conclude(report, "The next rotation is due on %s.", report_date(report, due_ms));
+        report_prove(report,
+                     "The members have listed the age of each key, and its limit in the policy.");
+    } else if (json_array_size(rows) > 0) {
+        report_not_met(report, "Set the max_age of the keys in the policy.",
+                       "No key is ever due for rotation.");
+    }
+    (void)report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_NODE_KEYS);
     report_add_audit_entries(report, REPORT_TOPIC_BACKUP_SECRET);
-}
-
-static void list_hidden(struct report *report, const Strongroom__V1__ErasureStatusResponse *status)
-{
-    if (status->n_hidden == 0) {
-        return;
-    }
-    json_t *rows =
-        report_add_table(report, "Erasures in their grace period", "strongroom erase status");
-    for (size_t i = 0; i < status->n_hidden; i++) {
-        const Strongroom__HiddenSubject *hidden = status->hidden[i];
-        report_add_row(rows, "{so so so so}", "subject",
-                       report_json_bytes(hidden->subject.data, hidden->subject.len), "requester",
-                       report_json_text(hidden->requester), "requested",
-                       report_json_time(hidden->time_ms), "due", report_json_time(hidden->due_ms));
-    }
-    report_add_finding(
-        report, REPORT_ATTENTION,
-        "Erasures in their grace period: %" PRIu64 ". These subjects are hidden, but their keys "
-        "still exist.%s",
-        status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
-}
-
-static void list_readable(struct report *report,
-                          const Strongroom__V1__ErasureStatusResponse *status)
-{
-    if (status->state->legacy != NULL && status->state->n_previous_clusters > 0) {
-        report_add_finding(report, REPORT_UNKNOWN,
-                           "Backups of the cluster that this one was restored from may hold "
-                           "readable values of erased subjects. This report cannot inspect them.");
-    }
-    if (status->n_readable_backups == 0) {
-        return;
-    }
-    json_t *rows =
-        report_add_table(report, "Backups with readable copies", "strongroom erase status");
-    for (size_t i = 0; i < status->n_readable_backups; i++) {
-        const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
-        report_add_row(rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
-                       backup->cluster_id != 0 ? "of a superseded cluster"
-                       : backup->sequence != 0 ? "full"
-                                               : "incremental",
-                       "sequence",
-                       backup->sequence != 0 ? json_integer((json_int_t)backup->sequence)
-                                             : json_null(),
-                       "revision", (json_int_t)backup->revision, "expires",
-                       report_json_time(backup->expires_ms));
-    }
-    char date[SR_RFC3339_CHARS];
-    report_add_finding(
-        report, REPORT_ATTENTION,
-        "A recovery key may still read values of erased subjects that were written before their "
-        "pattern. The last backup with such values expires by %s.",
-        sr_rfc3339_text(erase_last_expiry_ms(status), date));
-}
-
-static void add_residue(struct report *report, json_t *rows, const char *member,
-                        const Strongroom__V1__Key *key)
-{
-    if (!key->has_erased_values) {
-        return;
-    }
-    bool is_on_time = *key->blocked_reason == 0 &&
-                      (strcmp(key->state, "active") != 0 || key->due_ms > report->now_ms);
-    report_add_row(rows, "{so so so}", "member", report_json_text(member), "state",
-                   report_json_text(key->state), "due", report_json_time(key->due_ms));
-    report_add_finding(report, is_on_time ? REPORT_NOTE : REPORT_ATTENTION,
-                       "The disk and the master key of %s may reveal indexed values of erased "
-                       "subjects until its data key is rotated.",
-                       member);
-}
-
-static void add_hold(void *rows, const Strongroom__V1__LegalHold *hold)
-{
-    report_add_row(rows, "{so so so so}", "subject",
-                   report_json_bytes(hold->subject.data, hold->subject.len), "since",
-                   report_json_time(hold->time_ms), "requester", report_json_text(hold->requester),
-                   "reason", report_json_text(hold->reason));
-}
-
-static void list_holds(struct report *report)
-{
-    struct sr_err err = {0};
-    if (!hold_each(report->remote, add_hold,
-                   report_add_table(report, "Legal holds", "strongroom hold list"), &err)) {
-        report_add_finding(report, REPORT_UNKNOWN, "The request to the cluster failed: %s",
-                           err.text);
-    }
-}
-
-void report_erasure(struct report *report)
-{
-    const Strongroom__V1__ErasureStatusResponse *status =
-        report_call(report, "/strongroom.v1.Erasure/Status", NULL,
-                    &strongroom__v1__erasure_status_response__descriptor);
-    if (status == NULL) {
-        return;
-    }
-    const Strongroom__ErasureState *state = status->state;
-    if (state == NULL || state->n_patterns == 0) {
-        report_add_finding(
-            report, REPORT_NOTE,
-            "No subjects are configured. A deleted record stays in backups until they expire.");
-        return;
-    }
-    report_add_row(report_add_table(report, "Subjects", "strongroom erase status"), "{sI sI sI}",
-                   "with_a_key", (json_int_t)status->subjects, "erasures",
-                   (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
-    if (state->completed < state->erasures) {
-        report_add_finding(
-            report, REPORT_ATTENTION,
-            "Erasures that are not complete: %" PRIu64
-            ". The command lists the members and targets that may still have their keys.",
-            state->erasures - state->completed);
-    }
-    for (size_t i = 0; i < status->n_former_holders; i++) {
-        const Strongroom__KeyCopy *copy = status->former_holders[i];
-        report_add_finding(
-            report, REPORT_ATTENTION,
-            "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.", copy->id,
-            erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
-    }
-    list_hidden(report, status);
-    list_readable(report, status);
-    if (state->erasures > 0) {
-        list_keys(report, "Data keys of erased values", add_residue);
-    }
-    list_holds(report);
-    report_check_audit_coverage(report);
-    report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
 }

@@ -1,52 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Renders the compliance report as text or HTML. Many of its strings come from clients, so all are
- * escaped, and the page allows no scripts.
+ * Renders the compliance report as text, and formats the cells of its tables. Cells come from
+ * clients, and are escaped here. Conclusions and findings were escaped when they were added.
  */
 #include <string.h>
 
-#include "client/cli/audit/report.h"
+#include "client/cli/audit/report_print.h"
 
-#define SHORT_CELL_BYTES 24  /* fits a timestamp; longer cells may wrap anywhere */
-#define SUMMARY_BYTES    108 /* of a finding in the summary */
-
-/* The text before and after each kind of element. */
-struct markup {
-    bool is_html;
-    const char *title[2], *question[2], *line[2], *command[2], *caption[2];
-};
-
-static const struct markup html = {true,
-                                   {"<h1>", "</h1>\n"},
-                                   {"<h2>", "</h2>\n"},
-                                   {"<p>", "</p>\n"},
-                                   {"<p><code>", "</code></p>\n"},
-                                   {"<h3>", "</h3>\n"}};
-static const struct markup plain = {false,      {"", "\n"},   {"\n== ", "\n"},
-                                    {"", "\n"}, {"$ ", "\n"}, {"\n", "\n"}};
-
-static const char page_head[] =
-    "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8><title>Strongroom compliance "
-    "report</title>\n"
-    "<meta name=viewport content='width=device-width,initial-scale=1'>\n"
-    "<meta http-equiv=Content-Security-Policy content=\"default-src 'none';style-src "
-    "'unsafe-inline'\">\n"
-    "<style>:root{color-scheme:light dark}\n"
-    "body{font:15px/1.4 system-ui,sans-serif;max-width:78em;margin:auto;padding:1em}\n"
-    "h2{margin:1.4em 0 .3em;border-top:1px solid #888;padding-top:.7em;font-size:1.25em}\n"
-    "h3{margin:.9em 0 0;font-size:1em}p{margin:.3em 0;overflow-wrap:anywhere}div{overflow-x:auto}\n"
-    "table{border-collapse:collapse;font-size:.87em}th{background:#8882}\n"
-    "th,td{border:1px solid #8886;padding:.2em .5em;text-align:left;vertical-align:top}\n"
-    ".long{overflow-wrap:anywhere;min-width:6em}\n"
-    "b{font-size:13px;padding:.1em .5em;border-radius:.3em;color:#fff;background:#555}\n"
-    ".ok{background:#17672e}.attention{background:#a8260f}\n"
-    "@media print{td,.long{overflow-wrap:anywhere;min-width:0}\n"
-    "b{color:#000;background:none!important;border:1px "
-    "solid}}\n"
-    "</style>\n";
-
-/* Appends @value as readable text. */
-static void format_value(json_t *value, struct sr_buf *out)
+void report_format_value(json_t *value, struct sr_buf *out)
 {
     char number[24];
     const char *text = json_is_true(value) ? "yes" : json_is_false(value) ? "no" : "";
@@ -61,7 +22,7 @@ static void format_value(json_t *value, struct sr_buf *out)
     sr_buf_append(out, json_string_value(value), json_string_length(value));
     for (size_t i = 0; i < json_array_size(value); i++) {
         sr_buf_append(out, ", ", i > 0 ? 2 : 0);
-        format_value(json_array_get(value, i), out);
+        report_format_value(json_array_get(value, i), out);
     }
     json_object_foreach (value, name, field) {
         sr_buf_append(out, " ", out->size > before ? 1 : 0);
@@ -70,7 +31,7 @@ static void format_value(json_t *value, struct sr_buf *out)
         const char *string = json_string_value(field);
         size_t size = json_string_length(field);
         if (size == 0 || (memchr(string, ' ', size) == NULL && string[0] != '"')) {
-            format_value(field, out);
+            report_format_value(field, out);
             continue;
         }
         sr_buf_append_u8(out, '"'); /* so that a client's key cannot pass for several */
@@ -82,31 +43,10 @@ static void format_value(json_t *value, struct sr_buf *out)
     }
 }
 
-static void print_bytes(const struct markup *markup, struct strongroom_bytes text)
-{
-    for (size_t i = 0; i < text.size; i++) {
-        printf(markup->is_html && strchr("<>&\"'", text.data[i]) != NULL ? "&#%d;" : "%c",
-               text.data[i]);
-    }
-}
-
-/* Prints the field @name of @object, which has no control characters, after its result, if any. */
-static void print_field(const struct markup *markup, const char *const tags[2],
-                        const json_t *object, const char *name)
-{
-    const char *result = json_string_value(json_object_get(object, "result"));
-    fputs(tags[0], stdout);
-    if (result != NULL && (tags == markup->question || strcmp(result, "ok") != 0)) {
-        printf(markup->is_html ? "<b class=%1$s>%1$s</b> " : "[%1$s] ", result);
-    }
-    print_bytes(markup, strongroom_text(json_string_value(json_object_get(object, name))));
-    fputs(tags[1], stdout);
-}
-
 static bool is_blank(json_t *value)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    format_value(value, &text);
+    report_format_value(value, &text);
     return text.size == 0;
 }
 
@@ -127,8 +67,7 @@ static size_t drop_blank_columns(const json_t *rows, const char **columns, size_
     return kept;
 }
 
-/* Collects the keys of all @rows, and returns their number. */
-static size_t find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MAX])
+size_t report_find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MAX])
 {
     const char *name = NULL;
     json_t *value = NULL;
@@ -144,121 +83,105 @@ static size_t find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MA
             }
         }
     }
-    return count;
+    return drop_blank_columns(rows, ret, count);
 }
 
-static void print_html_rows(const json_t *rows, const char *const *columns, size_t count)
+const char *report_field(const json_t *object, const char *name)
 {
-    fputs("<div tabindex=0><table>\n<tr>", stdout);
-    for (size_t k = 0; k < count; k++) {
-        fputs("<th scope=col>", stdout);
-        for (const char *at = columns[k]; *at != 0; at++) {
-            putchar(*at == '_' ? ' ' : *at);
+    return json_string_value(json_object_get(object, name));
+}
+
+const json_t *report_main_finding(const json_t *section, size_t *ret_others)
+{
+    const json_t *first = NULL;
+    json_t *finding = NULL;
+    size_t i = 0;
+    *ret_others = 0;
+    json_array_foreach (json_object_get(section, "findings"), i, finding) {
+        if (report_field(finding, "remedy") == NULL) {
+            continue;
+        }
+        if (first == NULL &&
+            strcmp(report_field(finding, "result"), report_field(section, "result")) == 0) {
+            first = finding;
+        } else {
+            ++*ret_others;
         }
     }
-    for (size_t i = 0; i < json_array_size(rows) * count; i++) {
-        SR_AUTO(sr_buf_close) struct sr_buf cell = {0};
-        SR_AUTO(sr_buf_close) struct sr_buf escaped = {0};
-        format_value(json_object_get(json_array_get(rows, i / count), columns[i % count]), &cell);
-        text_escape(text_of(&cell), false, &escaped);
-        fputs(i % count == 0 ? "\n<tr>" : "", stdout);
-        fputs(cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>", stdout);
-        print_bytes(&html, text_of(&escaped));
-    }
-    puts("\n</table></div>");
+    return first;
 }
 
-static void print_plain_rows(const json_t *rows, const char *const *columns, size_t count)
+void report_print_text_rows(FILE *out, const json_t *rows)
 {
-    SR_AUTO(output_table_close) struct output_table table = {0};
+    const char *columns[OUTPUT_COLUMNS_MAX];
+    size_t count = report_find_columns(rows, columns);
+    if (count == 0) {
+        fputs("None.\n", out);
+        return;
+    }
+    struct output_table table = {0};
     output_table_open(&table, columns, count);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         output_table_row(&table);
         for (size_t k = 0; k < count; k++) {
             SR_AUTO(sr_buf_close) struct sr_buf cell = {0};
-            format_value(json_object_get(json_array_get(rows, i), columns[k]), &cell);
+            report_format_value(json_object_get(json_array_get(rows, i), columns[k]), &cell);
             output_table_add(&table, k, text_of(&cell));
         }
     }
+    output_table_close_to(out, &table);
 }
 
-static void print_table(const struct markup *markup, const json_t *table)
+static void print_summary(FILE *out, const json_t *section)
 {
-    const json_t *rows = json_object_get(table, "rows");
-    const char *columns[OUTPUT_COLUMNS_MAX];
-    size_t count = find_columns(rows, columns);
-    print_field(markup, markup->caption, table, "title");
-    print_field(markup, markup->command, table, "command");
-    if (count == 0) {
-        printf("%sNone.%s", markup->line[0], markup->line[1]);
-    } else if (markup->is_html) {
-        print_html_rows(rows, columns, drop_blank_columns(rows, columns, count));
-    } else {
-        print_plain_rows(rows, columns, count);
+    size_t others = 0;
+    const json_t *finding = report_main_finding(section, &others);
+    fprintf(out, "[%s] %s\n    %s\n", report_field(section, "result"),
+            report_field(section, "question"), report_field(section, "conclusion"));
+    if (finding != NULL) {
+        fprintf(out, "    %s\n    Remedy: %s\n", report_field(finding, "text"),
+                report_field(finding, "remedy"));
+    }
+    if (others > 0) {
+        fprintf(out, "    Further findings: %zu.\n", others);
     }
 }
 
-/* Prints the result of each section, and the first of its most severe findings. */
-static void print_summary(const struct markup *markup, const json_t *sections)
+static void print_section(FILE *out, const json_t *section)
 {
-    printf("%sSummary%s", markup->question[0], markup->question[1]);
-    for (size_t i = 0; i < json_array_size(sections); i++) {
-        const json_t *section = json_array_get(sections, i);
-        const char *text = json_string_value(json_object_get(section, "summary"));
-        printf(markup->is_html ? "<p><b class=%1$s>%1$s</b> <a href=#%3$s>%2$s</a> "
-                               : "%1$-10s %2$s%3$.0s",
-               json_string_value(json_object_get(section, "result")),
-               json_string_value(json_object_get(section, "question")),
-               json_string_value(json_object_get(section, "id")));
-        if (text != NULL) {
-            size_t size = strnlen(text, SUMMARY_BYTES);
-            while (size > 0 && text[size] != 0 && text[size] != ' ') {
-                size--;
-            }
-            fputs(markup->is_html ? "" : "\n           ", stdout);
-            print_bytes(markup, (struct strongroom_bytes){text, size});
-            fputs(text[size] != 0 ? " ..." : "", stdout);
+    json_t *item = NULL;
+    size_t i = 0;
+    fprintf(out, "\n== [%s] %s\n%s\n", report_field(section, "result"),
+            report_field(section, "question"), report_field(section, "conclusion"));
+    json_array_foreach (json_object_get(section, "findings"), i, item) {
+        fprintf(out, "[%s] %s\n", report_field(item, "result"), report_field(item, "text"));
+        if (report_field(item, "remedy") != NULL) {
+            fprintf(out, "    Remedy: %s\n", report_field(item, "remedy"));
         }
-        fputs(markup->line[1], stdout);
+    }
+    json_array_foreach (json_object_get(section, "tables"), i, item) {
+        fprintf(out, "\n%s\n$ %s\n", report_field(item, "title"), report_field(item, "command"));
+        report_print_text_rows(out, json_object_get(item, "rows"));
     }
 }
 
-static void print_sections(const struct markup *markup, json_t *document)
+void report_print_text(FILE *out, json_t *document)
 {
     const char *name = NULL;
     json_t *item = NULL;
-    json_t *section = NULL;
     size_t i = 0;
-    size_t k = 0;
-    printf("%sStrongroom compliance report%s", markup->title[0], markup->title[1]);
+    fputs("Strongroom compliance report\n", out);
     json_object_foreach (document, name, item) {
         if (json_is_string(item)) {
-            printf("%s%s: ", markup->line[0], name);
-            print_field(markup, (const char *[]){"", markup->line[1]}, document, name);
+            fprintf(out, "%s: %s\n", name, json_string_value(item));
         }
     }
-    print_summary(markup, json_object_get(document, "sections"));
-    json_array_foreach (json_object_get(document, "sections"), i, section) {
-        if (markup->is_html) {
-            printf("<a id=%s></a>", json_string_value(json_object_get(section, "id")));
-        }
-        print_field(markup, markup->question, section, "question");
-        json_array_foreach (json_object_get(section, "findings"), k, item) {
-            print_field(markup, markup->line, item, "text");
-        }
-        json_array_foreach (json_object_get(section, "tables"), k, item) {
-            print_table(markup, item);
-        }
+    fputs("\n== Summary\n", out);
+    json_array_foreach (json_object_get(document, "sections"), i, item) {
+        print_summary(out, item);
     }
-}
-
-void report_print_html(json_t *document)
-{
-    fputs(page_head, stdout);
-    print_sections(&html, document);
-}
-
-void report_print_text(json_t *document)
-{
-    print_sections(&plain, document);
+    fputs("\n" REPORT_LEGEND "\n", out);
+    json_array_foreach (json_object_get(document, "sections"), i, item) {
+        print_section(out, item);
+    }
 }

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the report sections on restore tests, zone failures, and standbys.
+ * Builds the report sections on restore tests and on the loss of a zone.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "client/cli/audit/report.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/backup/archive.h"
 
-/* A restore test that is older needs attention. */
+/* A restore test that is older does not meet the requirement. */
 #define RESTORE_TEST_DAYS_MAX 7
-/* Likewise for the lag of a standby, as in deploy/alerts.yaml. */
-#define STANDBY_LAG_MS_MAX 30000
 
 /* Returns the most recently tested backup at @target with the result @passed, or NULL. */
 static const Strongroom__BackupEntry *last_test(const Strongroom__BackupCatalog *catalog,
@@ -35,19 +34,29 @@ static void add_target(struct report *report, json_t *rows,
     const Strongroom__BackupEntry *success = last_test(catalog, target->name, true);
     const Strongroom__BackupEntry *failure = last_test(catalog, target->name, false);
     if (failure != NULL && (success == NULL || failure->tested_ms > success->tested_ms)) {
-        report_add_finding(report, REPORT_ATTENTION, "The last restore test at %s failed: %s",
-                           target->name, failure->test_failure);
+        report_not_met(report, "Remove that cause, and run `strongroom backup create`.",
+                       "The last restore test at %s failed: %s", target->name,
+                       failure->test_failure);
     }
     if (success == NULL ||
         success->tested_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "No restore test at %s has passed in the last %d days.", target->name,
-                           RESTORE_TEST_DAYS_MAX);
+        report_not_met(report, "Run `strongroom backup create`, with backup.restore_test enabled.",
+                       "No restore test at %s has passed in the last %d days.", target->name,
+                       RESTORE_TEST_DAYS_MAX);
     } else if (success->missing_ms != 0) {
-        report_add_finding(report, REPORT_ATTENTION, "The tested backup is missing at %s.",
-                           target->name);
+        report_not_met(report, "Find out what deleted it, and run `strongroom backup create`.",
+                       "The tested backup is missing at %s.", target->name);
     }
-    if (success != NULL) {
+    if (success == NULL) {
+        report_conclude(report, "Target %s: never.", target->name);
+    } else {
+        report_conclude(report, "Target %s: on %s, in %s.", target->name,
+                        report_date(report, success->tested_ms),
+                        report_period(report, success->test_duration_ms));
+        report_prove(report,
+                     "The backup of revision %" PRId64
+                     " at %s was restored, and had the expected state.",
+                     success->revision, target->name);
         report_add_row(rows, "{so so sI sI sI so so}", "target", report_json_text(target->name),
                        "tested", report_json_time(success->tested_ms), "duration_ms",
                        (json_int_t)success->test_duration_ms, "revision",
@@ -66,13 +75,14 @@ static void check_chain(struct report *report, const Strongroom__V1__BackupStatu
         is_configured |= strcmp(status->targets[i]->name, chain->target) == 0;
     }
     if (!is_configured && chain->kind == SR_ARCHIVE_FULL) {
-        report_add_finding(report, REPORT_UNKNOWN,
-                           "The cluster has the target %s, but the queried node does not.",
-                           chain->target);
+        report_not_verifiable(
+            report, "If it is no longer used, run `strongroom backup remove-target`.",
+            "The cluster has the target %s, but the queried node does not.", chain->target);
     } else if (is_configured && *chain->failure != 0) {
-        report_add_finding(report, REPORT_ATTENTION, "The last %s backup to %s failed: %s",
-                           sr_archive_kind_text((enum sr_archive_kind)chain->kind), chain->target,
-                           chain->failure);
+        report_not_met(report, "Repair the target; see `strongroom backup status`.",
+                       "The last %s backup to %s failed: %s",
+                       sr_archive_kind_text((enum sr_archive_kind)chain->kind), chain->target,
+                       chain->failure);
     }
 }
 
@@ -85,11 +95,13 @@ void report_restore_tests(struct report *report)
         return;
     }
     if (status->n_targets == 0) {
-        report_add_finding(report, REPORT_ATTENTION, "The queried node has no backup targets.");
+        report_conclude(report, "Never: nothing is backed up.");
+        report_not_met(report, "Add backup.targets to the policy.",
+                       "The queried node has no backup targets.");
         return;
     }
-    report_add_finding(
-        report, REPORT_OK,
+    report_note(
+        report,
         "In a restore test, the cluster downloads a backup, restores it and compares the state. "
         "Only `strongroom backup test` shows that the operators still have a recovery key.");
     json_t *rows = report_add_table(report, "Restore tests", "strongroom backup list");
@@ -99,12 +111,10 @@ void report_restore_tests(struct report *report)
     for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_chain; i++) {
         check_chain(report, status, status->catalog->chain[i]);
     }
-    for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_entry; i++) {
-        report->has_backup |= status->catalog->entry[i]->missing_ms == 0;
-    }
 }
 
-static void add_zone(struct report *report, json_t *rows, const char *zone)
+/* Returns whether the cluster keeps its quorum without @zone. */
+static bool add_zone(struct report *report, json_t *rows, const char *zone)
 {
     json_t *lost = json_array();
     int voters = 0;
@@ -123,25 +133,28 @@ static void add_zone(struct report *report, json_t *rows, const char *zone)
                    "healthy_voters_left", left, "needed", voters / 2 + 1, "keeps_quorum",
                    left > voters / 2);
     if (left <= voters / 2) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "Without zone \"%s\", the cluster loses its quorum.", zone);
+        report_not_met(report, "Run healthy voters in at least three zones.",
+                       "Without zone \"%s\", the cluster loses its quorum.", zone);
     }
+    return left > voters / 2;
 }
 
 void report_zones(struct report *report)
 {
     const Members *members = report->members;
     if (members->leader == 0 || !members->has_progress) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "The queried node has no contact with a leader.");
+        report_not_met(report, REMEDY_REGAIN_QUORUM,
+                       "The queried node has no contact with a leader.");
         return;
     }
     if (members->n_alarms > 0) {
-        report_add_finding(
-            report, REPORT_ATTENTION,
+        report_not_met(
+            report, "Resolve the alarm (docs/operations/alerts.md).",
             "An alarm is active, so a quorum may not be enough to serve. See `strongroom status`.");
     }
     json_t *rows = report_add_table(report, "Zones", "strongroom status");
+    json_t *tolerated = report_new_names(report);
+    json_t *needed = report_new_names(report);
     for (size_t i = 0; i < members->n_members; i++) {
         size_t first = 0;
         while (first < i &&
@@ -150,52 +163,18 @@ void report_zones(struct report *report)
             first++;
         }
         if (first == i && members->members[i]->role != STRONGROOM__V1__ROLE__STANDBY) {
-            add_zone(report, rows, members->members[i]->zone);
+            const char *zone = members->members[i]->zone;
+            report_add_name(add_zone(report, rows, zone) ? tolerated : needed, sr_bytes_of(zone));
         }
     }
-}
-
-static void add_standby(struct report *report, json_t *rows, const Member *member)
-{
-    report_add_row(rows, "{so so so sb sI}", "standby", report_json_text(member_name(member)),
-                   "region", report_json_text(member->region), "zone",
-                   report_json_text(member->zone), "up", member->up, "lag_ms",
-                   (json_int_t)member->lag_ms);
-    if (!member->up || member->lag_ms > STANDBY_LAG_MS_MAX) {
-        report_add_finding(
-            report, REPORT_ATTENTION, "Standby %s is %s, and lacks the writes of the last %.1f s.",
-            member_name(member), member->up ? "lagging" : "down", (double)member->lag_ms / 1000);
-    }
-}
-
-void report_standbys(struct report *report)
-{
-    const Members *members = report->members;
-    const Member *best = members_best_standby(members);
-    if (best == NULL && !report->has_backup) {
-        report_add_finding(
-            report, REPORT_ATTENTION,
-            "The cluster has no standbys and no known backup. All records would be lost.");
-        return;
-    }
-    if (best == NULL) {
-        report_add_finding(report, REPORT_NOTE,
-                           "The cluster has no standbys. After the loss of its region, it must be "
-                           "restored from a backup.");
-        return;
-    }
-    if (members->leader == 0 || !members->has_progress) {
-        report_add_finding(report, REPORT_UNKNOWN,
-                           "The queried node has no contact with a leader.");
-        return;
-    }
-    report_add_finding(report, REPORT_OK,
-                       "A promotion in region \"%s\" would lose the writes of the last %.1f s.",
-                       best->region, (double)best->lag_ms / 1000);
-    json_t *rows = report_add_table(report, "Standbys", "strongroom status");
-    for (size_t i = 0; i < members->n_members; i++) {
-        if (members->members[i]->desired_role == STRONGROOM__V1__ROLE__STANDBY) {
-            add_standby(report, rows, members->members[i]);
-        }
+    if (json_object_size(needed) > 0) {
+        report_conclude(report, "The cluster stops without any one of these zones: %s.",
+                        report_names(report, needed));
+    } else {
+        report_conclude(
+            report, "The cluster keeps its quorum and all writes without any one of the zones %s.",
+            report_names(report, tolerated));
+        report_prove(report, "The leader reports enough voters outside each zone that are up and "
+                             "caught up. The zones are as the operator has declared them.");
     }
 }

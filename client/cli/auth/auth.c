@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "client/cli/access/witness.h"
+#include "client/cli/auth/access_rows.h"
 
 /* Returns the ID at the end of SR_API_ACCESS_PENDING in @text, or 0 for any other error. */
 static uint64_t pending_id_in(const char *text)
@@ -96,6 +97,11 @@ const struct command auth_commands[] = {
           "everything. While it is enabled, a user may do what its roles permit."),
     COMMAND("auth enable", "", enable_auth, "enable authentication",
             "Enables authentication. The user root must exist and have the role root.",
+            REMOTE_OPTIONS),
+    COMMAND("auth describe", "", access_run_describe, "list who may do what",
+            "Lists the readers and writers of each protected prefix, the permissions of each user, "
+            "and the privileged identities with the methods that they may call. For "
+            "administrators, and for users with the role audit.",
             REMOTE_OPTIONS),
     COMMAND("auth disable", "", disable_auth, "disable authentication", "", REMOTE_OPTIONS),
     COMMAND("auth status", "", show_status, "print whether authentication is enabled", "",

@@ -107,7 +107,7 @@ void output_table_set(struct output_table *table, size_t column, const char *for
     cell->width = text_escape(strongroom_text(text), false, &cell->text);
 }
 
-void output_table_close(struct output_table *table)
+void output_table_close_to(FILE *out, struct output_table *table)
 {
     size_t widths[OUTPUT_COLUMNS_MAX] = {0};
     progress_clear();
@@ -121,19 +121,24 @@ void output_table_close(struct output_table *table)
         size_t column = i % table->columns;
         sr_buf_append_u8(&cell->text, 0);
         if (i < table->columns || column == 0) {
-            output_color(stdout, i < table->columns ? OUTPUT_BOLD : OUTPUT_CYAN);
+            output_color(out, i < table->columns ? OUTPUT_BOLD : OUTPUT_CYAN);
         }
-        fputs((const char *)cell->text.data, stdout);
-        output_color(stdout, OUTPUT_PLAIN);
+        fputs((const char *)cell->text.data, out);
+        output_color(out, OUTPUT_PLAIN);
         if (column + 1 == table->columns) {
-            putchar('\n');
+            fputc('\n', out);
         } else {
-            printf("%*s", (int)(widths[column] - cell->width + GAP), "");
+            fprintf(out, "%*s", (int)(widths[column] - cell->width + GAP), "");
         }
         sr_buf_close(&cell->text);
     }
     sr_free(table->cells);
     *table = (struct output_table){0};
+}
+
+void output_table_close(struct output_table *table)
+{
+    output_table_close_to(stdout, table);
 }
 
 /* ---- Results ---- */

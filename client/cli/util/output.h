@@ -54,6 +54,7 @@ void output_table_set(struct output_table *table, size_t column, const char *for
 void output_table_add(struct output_table *table, size_t column, struct strongroom_bytes bytes);
 /* Prints and frees the table. One that is all zeros prints nothing. */
 void output_table_close(struct output_table *table);
+void output_table_close_to(FILE *out, struct output_table *table);
 
 /* Print @object as one line, and free it. */
 void output_object(json_t *object);

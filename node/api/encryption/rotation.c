@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * strongroom.v1.Encryption. A rotation may block on a KMS or the disk, so it runs on a worker
- * thread. Every method responds with the list of keys.
+ * thread, as does the search for the master key's disk. Every method responds with the list of
+ * keys.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "node/api/core/worker.h"
 #include "node/api/encryption/encryption.h"
+#include "node/api/encryption/placement.h"
 #include "node/config/config.h"
 #include "node/encryption/key_list.h"
 #include "proto/encryption.pb-c.h"
@@ -29,47 +31,115 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
     key->blocked_reason = sr_unconst(from->blocker == NULL ? "" : from->blocker);
 }
 
-static bool is_below(const char *path, const char *directory)
-{
-    size_t size = strlen(directory);
-    while (size > 0 && directory[size - 1] == '/') {
-        size--;
-    }
-    return path != NULL && strncmp(path, directory, size) == 0 && path[size] == '/';
-}
+/* A call that compares the disks of the master key, the data, and the backup targets. */
+struct locator {
+    struct api_worker worker;
+    const struct sr_config *config;
+    const char *master_key_location;                   /* as in Key.location */
+    char *targets_on_data_disk[SR_BACKUP_TARGETS_MAX]; /* the names belong to the configuration */
+    size_t target_count;
+};
 
-/* Compares only the configured paths, because resolving them could block. */
-static bool is_master_key_with_data(const struct sr_config *config)
+/* @locator is NULL unless the request has set locate. */
+static void reply_with_keys(struct sr_api *api, struct sr_call *call, struct locator *locator)
 {
-    static const char scheme[] = "file://";
-    bool is_inside = is_below(config->master_key_file, config->data_dir);
-    for (unsigned i = 0; config->backup != NULL && i < config->backup->targets_count; i++) {
-        const char *url = config->backup->targets[i].url;
-        is_inside |= strncmp(url, scheme, strlen(scheme)) == 0 &&
-                     is_below(config->master_key_file, url + strlen(scheme));
-    }
-    return is_inside;
-}
-
-static void handle_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
-{
-    (void)message;
     struct sr_key_list *list = api->env->list_keys(api->env->arg);
     Strongroom__V1__Key *keys = sr_calloc(list->count, sizeof(*keys));
     Strongroom__V1__Key *pointers[SR_KEYS_LISTED_MAX];
     for (size_t i = 0; i < list->count; i++) {
         describe(&list->keys[i], &keys[i]);
-        keys[i].stored_with_data =
-            list->keys[i].kind == SR_MASTER_KEY && is_master_key_with_data(api->env->config);
+        if (locator != NULL && list->keys[i].kind == SR_MASTER_KEY) {
+            keys[i].location = sr_unconst(locator->master_key_location);
+        }
         pointers[i] = &keys[i];
     }
     Strongroom__V1__KeyListResponse response = STRONGROOM__V1__KEY_LIST_RESPONSE__INIT;
     response.node = sr_unconst(list->node);
     response.keys = pointers;
     response.n_keys = list->count;
+    if (locator != NULL) {
+        response.targets_on_data_disk = locator->targets_on_data_disk;
+        response.n_targets_on_data_disk = locator->target_count;
+    }
     api_reply(api, call, 0, &response.base);
     sr_free(keys);
     sr_free(list);
+}
+
+/* Returns NULL for a bucket. */
+static const char *directory_of(const struct sr_config_target *target)
+{
+    static const char scheme[] = "file://";
+    return strncmp(target->url, scheme, strlen(scheme)) == 0 ? target->url + strlen(scheme) : NULL;
+}
+
+static const char *locate_master_key(const struct sr_config *config)
+{
+    static const char *const names[] = {[SR_PLACEMENT_UNKNOWN] = "",
+                                        [SR_PLACEMENT_SAME_DISK] = "data disk",
+                                        [SR_PLACEMENT_OTHER_DISK] = "other disk"};
+    const char *file = config->master_key_file;
+    if (file == NULL) {
+        return "";
+    }
+    if (sr_placement_is_below(file, config->data_dir)) {
+        return "data directory";
+    }
+    for (unsigned i = 0; config->backup != NULL && i < config->backup->targets_count; i++) {
+        const char *directory = directory_of(&config->backup->targets[i]);
+        if (directory != NULL && sr_placement_is_below(file, directory)) {
+            return "backup target";
+        }
+    }
+    return names[sr_placement_of_paths(file, config->data_dir)];
+}
+
+static void run_locator(struct api_worker *worker)
+{
+    struct locator *locator = sr_container(worker, struct locator, worker);
+    const struct sr_config *config = locator->config;
+    locator->master_key_location = locate_master_key(config);
+    for (unsigned i = 0; config->backup != NULL && i < config->backup->targets_count; i++) {
+        const struct sr_config_target *target = &config->backup->targets[i];
+        const char *directory = directory_of(target);
+        if (directory != NULL &&
+            sr_placement_of_paths(directory, config->data_dir) == SR_PLACEMENT_SAME_DISK) {
+            locator->targets_on_data_disk[locator->target_count++] = target->name;
+        }
+    }
+}
+
+static void poll_locator(struct sr_api *api, struct api_stream *stream)
+{
+    struct locator *locator = sr_container(stream, struct locator, worker.stream);
+    struct sr_call *call = stream->call;
+    if (atomic_load(&locator->worker.exited)) {
+        api_stream_cancel(api, stream);
+        reply_with_keys(api, call, locator);
+    }
+}
+
+static void free_locator(struct api_worker *worker)
+{
+    sr_free(sr_container(worker, struct locator, worker));
+}
+
+static void handle_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_worker_kind worker_kind = {
+        .stream = {.poll = poll_locator, .free = api_worker_cancel, .ignores_node_state = true},
+        .name = "sr-key-locate",
+        .run = run_locator,
+        .free = free_locator};
+    if (!((const Strongroom__V1__KeyListRequest *)message)->locate) {
+        reply_with_keys(api, call, NULL);
+        return;
+    }
+    struct locator *locator = sr_zalloc(sizeof(*locator));
+    locator->config = api->env->config;
+    if (!api_worker_start(api, &locator->worker, call, &worker_kind)) {
+        free_locator(&locator->worker);
+    }
 }
 
 struct rotation {
@@ -97,7 +167,7 @@ static void poll_rotation(struct sr_api *api, struct api_stream *stream)
     }
     api_stream_cancel(api, stream);
     if (rotation->status == SR_OK) {
-        handle_key_list(api, call, NULL);
+        reply_with_keys(api, call, NULL);
         return;
     }
     sr_err_prefix(&rotation->err, "strongroom");
@@ -151,7 +221,7 @@ static void handle_key_rewrap(struct sr_api *api, struct sr_call *call, Protobuf
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Encryption/List", &strongroom__v1__key_list_request__descriptor,
-     handle_key_list, .flags = ON_ANY | ADMIN_ONLY, .audit_name = "keys.list"},
+     handle_key_list, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT, .audit_name = "keys.list"},
     {"/strongroom.v1.Encryption/Rotate", &strongroom__v1__key_rotate_request__descriptor,
      handle_key_rotate, .flags = ON_LEARNER | ADMIN_ONLY | AUDITED, .audit_name = "keys.rotate"},
     {"/strongroom.v1.Encryption/Rewrap", &strongroom__v1__key_rewrap_request__descriptor,

@@ -297,19 +297,6 @@ static const Strongroom__SubjectPattern *pattern_of(const Strongroom__ErasureSta
     return NULL;
 }
 
-/* A client could try Status instead, but each denial is logged and audited. */
-static bool may_read_status(struct sr_api *api, const struct sr_call *call)
-{
-    Strongroom__Caller caller;
-    if (api_identify(api, call, &caller) == SR_API_NONE &&
-        sr_access_has_role(api_access(api), caller.user, SR_ROLE_PRIVACY_OFFICER)) {
-        return true;
-    }
-    return api_policy(api)->cluster.administrators_count > 0
-               ? api_is_listed_admin(api, call)
-               : api_permits_root(api, call) == SR_API_NONE;
-}
-
 static void query(struct sr_store *store, const Strongroom__ErasureState *state,
                   struct sr_bytes name, Strongroom__V1__ErasureQueryResponse *ret)
 {
@@ -349,7 +336,8 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
         response.request = &request;
     }
     response.legacy_revision = pattern->is_late ? pattern->revision : 0;
-    response.may_read_status = may_read_status(api, call);
+    /* A client could try Status instead, but each denial is logged and audited. */
+    response.may_read_status = api_may_read_audit(api, call);
     api_reply(api, call, sr_store_revision(api->env->store), &response.base);
 }
 
@@ -428,9 +416,9 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Erasure/RecordWipe", &strongroom__v1__record_wipe_request__descriptor,
      handle_record_wipe, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
-     handle_erasure_status, .flags = ADMIN_ONLY | PRIVACY | LINEARIZABLE},
+     handle_erasure_status, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Erasure/ListDue", &strongroom__v1__list_due_request__descriptor,
-     handle_list_due, .flags = ADMIN_ONLY | PRIVACY | LINEARIZABLE},
+     handle_list_due, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Erasure/Resolve", &strongroom__v1__resolve_request__descriptor, handle_resolve,
      .flags = ADMIN_ONLY | LINEARIZABLE},
     {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,

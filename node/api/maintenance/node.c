@@ -178,7 +178,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Node/Reload", &strongroom__v1__reload_request__descriptor, handle_reload,
      .flags = ON_ANY | ADMIN_ONLY | AUDITED_ASYNC},
     {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
-     handle_tls_status, .flags = ON_ANY | ADMIN_ONLY},
+     handle_tls_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT},
     {0},
 };
 

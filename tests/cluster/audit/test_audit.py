@@ -203,7 +203,7 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
         assert done.returncode == INCOMPLETE and "only counted" in done.stderr
     audited.strongroom("audit", "search", "--denied", "--until", before)
     report = Report(audited)
-    report.expect("logins", "attention", "Some denials were only counted")
+    report.expect("logins", "not met", "Some denials were only counted")
     assert report["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
@@ -223,7 +223,7 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
         for done in range(100):
             next(call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"x", range_end=b"x" * 20000)))
     assert done >= 10
-    wait_report(audited, "zones", "alarm").expect("zones", "attention", "An alarm is active")
+    wait_report(audited, "zones", "alarm").expect("zones", "not met", "An alarm is active")
     audited.etcdctl("del", "person/ann-smith")
     audited.etcdctl("compact", str(audited.revision()))
     assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
@@ -254,7 +254,7 @@ def test_the_policy_starts_and_ends_auditing_and_entries_are_pruned(cluster, tmp
     assert search(cluster)[-1]["operation"] == "policy.apply"
     assert search(cluster)[-2].items() >= {"operation": "audit.replace", "certificate": "app",
                                            "detail": 'enabled=0 was_enabled=1 was_authenticated=0 was_read_prefix="b/" max_staleness_ms=15000'}.items()
-    assert Report(cluster, "--since", "1d").results("log", "have expired") == ["unknown"]
+    assert Report(cluster, "--since", "1d").results("log", "have expired") == ["not verifiable"]
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
     assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1

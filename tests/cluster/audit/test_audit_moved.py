@@ -242,7 +242,7 @@ def intact(moved):
     check_now(moved)
     wait_for(lambda: moved.cluster.strongroom("audit", "verify", check=False).returncode == 0, "a check that passes")
     moved.cluster.strongroom("backup", "verify", *moved.source)
-    Report(moved.cluster, "--since", now()).expect("log", "ok", "No moved entry was missing")
+    Report(moved.cluster, "--since", now()).expect("log", "proved", "No moved entry was missing")
     assert "audit entries" not in moved.cluster.status()
     return moved
 
@@ -272,7 +272,7 @@ def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
     assert "missing or corrupt at target far" in audit(cluster, "verify", code=1).stderr
     assert "missing or corrupt at target far" in audit(cluster, "status").stderr
     assert f"{len(lost)} moved audit entries are missing or corrupt at target far" in cluster.status()
-    Report(cluster, "--since", now()).expect("log", "attention", f"{len(lost)} moved entries are missing")
+    Report(cluster, "--since", now()).expect("log", "not met", f"{len(lost)} moved entries are missing")
 
 
 def test_only_matching_segments_are_fetched(intact):
@@ -298,15 +298,15 @@ def test_only_matching_segments_are_fetched(intact):
 
 def test_what_cannot_be_checked_is_unknown(intact):
     cluster = intact.cluster
-    Report(cluster).expect("logins", "unknown", "NOT included")
-    Report(cluster, "--since", now(), "--record", FIRST).expect("record", "unknown", "Watchers that were created")
+    Report(cluster).expect("logins", "not verifiable", "NOT included")
+    Report(cluster, "--since", now(), "--record", FIRST).expect("record", "not verifiable", "Watchers that were created")
     intact.target.rename(intact.path / "unmounted")
     assert intact.nodes[0].stop() == 0
     cluster.start()
-    wait_report(cluster, "log", "cannot read them", "--since", now()).expect("log", "unknown", "cannot read them at target far")
+    wait_report(cluster, "log", "cannot read them", "--since", now()).expect("log", "not verifiable", "cannot read them at target far")
     assert gauge(intact, "audit_segment_check_failed") == 1 and "not verified" in audit(cluster, "verify", code=1).stderr
     assert intact.nodes[0].stop() == 0
     intact.nodes[0].backup = None
     configure(intact.nodes)
     cluster.start()
-    Report(cluster, "--since", now()).expect("log", "unknown", "no member has checked them")
+    Report(cluster, "--since", now()).expect("log", "not verifiable", "no member has checked them")

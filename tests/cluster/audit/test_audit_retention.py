@@ -81,7 +81,7 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
     assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", deployment.target)) == 2
     assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
     assert "A restore or promotion may have dropped entries" in cluster.strongroom("audit", "search", check=False).stderr
-    Report(cluster).expect("log", "unknown", "A restore or promotion")
+    Report(cluster).expect("log", "not verifiable", "A restore or promotion")
     assert status(cluster)["policy"]["read_prefixes"] == ["person/"]
 
 

@@ -61,8 +61,8 @@ def test_gaps_are_found_with_the_index(indexed):
 
 def test_the_report_states_what_it_verified(indexed):
     fast, full = (Report(indexed, "--prefix", "person/1/", *more) for more in ((), ("--full-scan",)))
-    fast.expect("log", "ok", "Only the blocks that the index selected")
-    full.expect("log", "ok", "The hash chain is intact")
+    fast.expect("log", "proved", "Only the blocks that the index selected")
+    full.expect("log", "proved", "The hash chain is intact")
     for table in ("Calls", "Changes of the audit policy", "Changes of the policy, and pending actions"):
         assert fast[table] == full[table] != []
 
@@ -150,4 +150,4 @@ def test_a_key_rotation_rebuilds_the_index_of_each_member(tmp_path):
         cluster.wait_ready()
         for node in cluster.nodes:
             assert len(search(cluster, "--key", "person/1/a", nodes=[node])) == 3
-        Report(cluster).expect("log", "ok", "Only the blocks that the index selected")
+        Report(cluster).expect("log", "proved", "Only the blocks that the index selected")

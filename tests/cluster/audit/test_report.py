@@ -29,8 +29,6 @@ from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster, free_port, wait_for
 from harness.command import cli_json
 from harness.erasure import cluster as erasing
-from harness.initialized import stack  # noqa: F401
-from harness.initialized import Initialized
 from harness.settings import configure, reload
 
 
@@ -42,29 +40,40 @@ def seconds(text):
 def report(deployment):
     def healthy():
         made = Report(deployment.cluster, "--record", RECORD)
-        return made.sections["zones"]["result"] == made.sections["restores"]["result"] == "ok" and made
+        return made.sections["zones"]["result"] == made.sections["restores"]["result"] == "proved" and made
     return wait_for(healthy, "a report in which all members are up")
 
 
-def test_a_healthy_cluster_has_exactly_the_expected_findings(deployment, report):
-    expected = [("encryption", "ok", "Without the keys below, yes."),
-                *(("encryption", "ok", f"The master key of {node.name} is on its machine.") for node in deployment.nodes),
-                ("log", "ok", "The hash chain is intact since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
-                ("restores", "ok", "In a restore test, the cluster downloads a backup"),
-                ("standbys", "ok", "The cluster has no standbys."), ("access", "ok", "Authentication is enabled.")]
-    found = [(section_id, one["result"], one["text"]) for section_id, section in report.sections.items() for one in section["findings"]]
-    found = [one for one in found if "is not hybrid" not in one[2]]  # depends on the version of OpenSSL
-    assert len(found) == len(expected), found
-    assert [(*one[:2], one[2][:len(start)]) for one, (*_, start) in zip(found, expected)] == expected
+def date(text):
+    """Formats a time from a table as a conclusion does."""
+    return f"{text[:10]} {text[11:16]} UTC"
+
+
+def test_each_conclusion_has_its_names_dates_and_counts(report):
+    assert report.not_proved() == {"privileges": "not met", "retention": "not verifiable", "encryption": "not met", "standbys": "not met"}
+    report.expect("privileges", "not met", "fewer than two administrators")
+    [restore], [login] = report["Restore tests"], report["Failed logins"]
+    for section_id, text in (
+            ("access", "Protected: person/. Of 3 users, these can read some or all of it: ann and app."),
+            ("record", "by app and ann via app"), ("emergency", "No use is recorded"), ("grants", "No change is pending."),
+            ("privileges", "Through role root: app and root."),
+            ("logins", f"1 failed login in the period, by ann via app, on {date(login['time'])}."),
+            ("log", "3 of 3 members have the same hash chain"), ("retention", "Audit log: 2192 days."),
+            ("erasure", "Subjects: person/2/. Complete: 1 of the 1 so far."),
+            ("keys", f"due on {date(min(row['due'] for row in report['Keys'] if row['due']))}"),
+            ("tls", f"expires on {date(min(row['expires'] for row in report['Certificates']))}"),
+            ("restores", f"Target far: on {date(restore['tested'])}, in {restore['duration_ms'] / 1000:g} s."),
+            ("zones", "keeps its quorum"), ("standbys", "All records would be lost.")):
+        assert text in report.conclusion(section_id)
 
 
 def test_restore_tests_and_key_rotations_become_overdue(deployment, report):
-    assert report_after_days(6.9, deployment.cluster).sections["restores"]["result"] == "ok"
-    report_after_days(7.1, deployment.cluster).expect("restores", "attention", "No restore test at far has passed in the last 7 days.")
+    assert report_after_days(6.9, deployment.cluster).sections["restores"]["result"] == "proved"
+    report_after_days(7.1, deployment.cluster).expect("restores", "not met", "No restore test at far has passed in the last 7 days.")
     due = {row["member"]: (seconds(row["due"]) - time.time()) / 86400 for row in report["Keys"] if row["key"] == "data"}
     name = min(due, key=due.get)
     report_after_days(due[name] - 0.1, deployment.cluster).expect_no("keys", f"The data key of {name}")
-    report_after_days(due[name] + 0.1, deployment.cluster).expect("keys", "attention", f"The data key of {name} is overdue for rotation.")
+    report_after_days(due[name] + 0.1, deployment.cluster).expect("keys", "not met", f"The data key of {name} is overdue for rotation.")
 
 
 def test_disks_and_backups_need_the_reported_keys(deployment, report):
@@ -75,14 +84,14 @@ def test_disks_and_backups_need_the_reported_keys(deployment, report):
     for node in deployment.nodes:
         assert rows[node.name, "master"]["source"] == "encryption.master_key.file" and search.data_keys(node)
         assert rows[node.name, "recovery"]["source"] == "policy"
-        report.expect("encryption", "ok", f"master key of {node.name} is on its machine")
+        report.expect("encryption", "not met", f"master key of {node.name} is part of its data disk")
     assert len({row["fingerprint"] for row in rows.values()}) == 4
-    assert report.code == 0
+    assert report.code == 4
     deployment.cluster.strongroom("backup", "test", "--from", deployment.url, "--recovery-key", deployment.key)
 
 
 def test_the_reported_audit_log_heads_verify(deployment, report):
-    report.expect("log", "ok", "intact")
+    report.expect("log", "proved", "intact")
     assert {row["source"] for row in report["Copies"]} == {node.endpoint for node in deployment.nodes}
     for row in report["Copies"]:
         assert row["first"] == 1
@@ -102,9 +111,9 @@ def test_record_accesses_and_failed_logins_are_listed(deployment, report):
     since = datetime.datetime.fromtimestamp(deployment.middle, datetime.UTC).isoformat(timespec="milliseconds")
     assert "put" not in [row["operation"] for row in Report(deployment.cluster, "--record", RECORD, "--since", since)["Calls"]]
     wider = Report(deployment.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
-    wider.expect("record", "attention", "its readers are unknown")
+    wider.expect("record", "not met", "its readers are unknown")
     wider.expect_no("record", "are recorded")
-    assert wider.sections["logins"]["result"] == "ok"  # the cluster did not exist before its audit log
+    assert wider.sections["logins"]["result"] == "proved"  # the cluster did not exist before its audit log
     early = Report(deployment.cluster, "--record", RECORD, "--until", since)
     assert "range" not in [row["operation"] for row in early["Calls"] if row["user"] == "ann"] and not early["Failed logins"]
     assert accesses[0] in early["Calls"] and "--until" in early.tables["Calls"]["command"]
@@ -112,7 +121,7 @@ def test_record_accesses_and_failed_logins_are_listed(deployment, report):
 
 def test_the_tested_backup_is_at_the_target(deployment, report):
     [row] = report["Restore tests"]
-    assert report.sections["restores"]["result"] == "ok" and row["locked_until"] is None
+    assert report.sections["restores"]["result"] == "proved" and row["locked_until"] is None
     assert row["bytes"] in [path.stat().st_size for path in deployment.target.glob(f"*/full/*-{row['revision']}.*")]
     assert (round(seconds(row["tested"]) * 1000), row["duration_ms"]) in [
         (one["tested_ms"], one["test_duration_ms"]) for one in cli_json(deployment.cluster, "backup", "list")[0]]
@@ -138,32 +147,28 @@ def test_the_reported_erasure_took_effect(deployment, report):
 def test_the_reported_permissions_are_enforced(deployment, report):
     assert [tuple(row.values()) for row in report["Permissions"]] == [
         ("ann", "carer", "write", "end", "a", "c"), ("ann", "carer", "read", "prefix", "person/1/", None),
-        ("app", "root", "readwrite", "all"), ("root", "root", "readwrite", "all")]
+        ("app", "care", "readwrite", "prefix", "person/", None),
+        *((user, "root", "readwrite", "all but the protected keys") for user in ("app", "root"))]
+    assert report["Protected prefixes"] == [{"prefix": "person/", "readers": ["ann", "app"], "writers": ["app"]}]
     assert as_ann(deployment.cluster, "put", "b", "x").returncode == 0
     for words in (("get", "b"), ("put", "c", "x"), ("put", "person/1/b", "x")):
         assert "permission denied" in as_ann(deployment.cluster, *words).stderr
     unprivileged = Report(deployment.cluster, "--user", "ann", env={"STRONGROOM_PASSWORD": "right"})
-    for section_id in ("encryption", "log", "keys", "logins", "access", "tls", "erasure"):
-        assert unprivileged.sections[section_id]["result"] == "unknown"
-    unprivileged.expect("log", "unknown", "The audit log could not be read")
+    for section_id in ("encryption", "log", "keys", "logins", "access", "tls", "erasure", "grants", "emergency", "privileges", "retention"):
+        assert unprivileged.sections[section_id]["result"] == "not verifiable"
+    unprivileged.expect("log", "not verifiable", "The audit log could not be read")
     unprivileged.expect_no("log", "is intact")
-    unprivileged.expect("access", "unknown", "The request to the cluster failed")
+    unprivileged.expect("access", "not verifiable", "The request to the cluster failed")
     unprivileged.expect_no("access", "Authentication is")
 
 
 def test_every_path_to_the_records_is_listed(deployment, report):
     paths = {(row["who"].split(",")[0], row["name"]) for row in report["Access without a permission"]}
     [ca] = {row["issuer"] for row in report["Certificates"]}
-    assert paths == {("administrator", "each user with the role root"), ("holder of the CA key", ca),
+    assert paths == {("holder of the CA key", ca),
                      *(("root on the member", node.name) for node in deployment.nodes),
                      *(("holder of the recovery key", row["fingerprint"]) for row in report["Keys"] if row["key"] == "recovery"),
                      *(("holder of the retired backup secret", row["fingerprint"]) for row in report["Keys"] if row["state"] == "retired")}
-    for role in ("export", "audit"):
-        deployment.cluster.strongroom("role", "add", role)
-        deployment.cluster.strongroom("user", "grant-role", "ann", role)
-        assert ("ann", role, "all") in [(row["user"], row["role"], row["range"]) for row in Report(deployment.cluster)["Permissions"]]
-        deployment.cluster.strongroom("role", "delete", role)
-    assert "export" in str(Report(deployment.cluster)["Changes of access, and copies of all records"])
 
 
 def test_the_reported_tls_settings_match_the_ports(deployment, report):
@@ -193,11 +198,12 @@ def test_the_reported_tls_settings_match_the_ports(deployment, report):
 def test_the_command_of_each_table_reproduces_it(deployment, report):
     for title, table in report.tables.items():
         is_search = "audit search" in table["command"]
+        command = table["command"].replace("audit search", "audit search --json")
         env = {**deployment.cluster.environment(), "PATH": f"{pathlib.Path(STRONGROOM).parent}:{os.environ['PATH']}",
                "ADDRESS": report["Ports"][0]["address"],
                "FILE": deployment.cluster.pki.path("ca.crt" if title == "Certificates" else "ca.crl")}
-        done = subprocess.run(["bash", "-ec", table["command"] + " --json" * is_search], env=env, text=True,
-                              capture_output=True, timeout=WAIT_TIMEOUT_S, check=title != "Ports")
+        done = subprocess.run(["bash", "-ec", command], env=env, text=True,
+                              capture_output=True, timeout=WAIT_TIMEOUT_S, check=title != "Ports" and "| grep" not in command)
         if is_search:
             assert [json.loads(line) for line in done.stdout.splitlines()][:len(report[title])] == report[title]
         else:
@@ -213,9 +219,9 @@ def test_html_and_text_match_json_and_escape_client_data(deployment, report):
     parser.feed(made["html"])
     assert "script" not in tags and "table" in tags
     for text in ("".join(texts), made["text"]):
-        summary = text[:text.index("Without the keys below")]
-        assert summary.count("\n") < 40 and "is on its machine" in summary
-        assert all(section["question"] in summary for section in report.sections.values())
+        summary = text[:text.index("Proved: the cluster")]
+        assert "Remedy: Move the master key" in summary
+        assert all(section["question"] in summary for section in report.sections.values()) and report.conclusion("access") in summary
         assert RECORD in text and VALUE not in text
         assert all(table["command"] in text for table in report.tables.values())
         assert all(row["sha256"] in text for row in report["Certificates"])
@@ -245,37 +251,36 @@ def test_zone_failures_have_the_reported_effect(deployment, report):
         has_tables = {"Zones", "Copies", "Subjects"} <= set(made.tables)
         return has_tables and [row["keeps_quorum"] for row in made["Zones"]] == [False, False, True] and made
     now = wait_for(noticed, "the report to show the lost zone")
-    now.expect("zones", "attention", f'"{second.zone}", the cluster loses its quorum')
-    now.expect("tls", "unknown", f"Member {third.name} did not respond")
+    now.expect("zones", "not met", f'"{second.zone}", the cluster loses its quorum')
+    now.expect("tls", "not verifiable", f"Member {third.name} did not respond")
     now.expect_no("zones", f'"{third.zone}"')
-    now.expect("log", "unknown", f"Not verified: {third.name}")
-    now.expect("erasure", "attention", "Erasures that are not complete: 1.")
+    now.expect("log", "not verifiable", f"Not verified: {third.name}")
+    now.expect("erasure", "not met", "Erasures that are not complete: 1.")
 
     start_with_another_log(third)
     forked = Report(cluster, nodes=[first])
     for section_id in ("log", "keys", "logins", "erasure"):
-        forked.expect(section_id, "attention", "The audit log is corrupt")
+        forked.expect(section_id, "not met", "The audit log is corrupt")
     forked.expect_no("log", "The hash chain is intact")
     assert not {"Copies", "Failed logins"} & set(forked.tables)
 
     second.kill()
     assert cluster.strongroom("put", "a", "b", "--timeout", "1", nodes=[first], check=False).returncode != 0
     alone = wait_report(cluster, "zones", "no contact with a leader", "--timeout", "1", nodes=[first])
-    alone.expect("zones", "attention", "no contact with a leader")
+    alone.expect("zones", "not met", "no contact with a leader")
     assert "Zones" not in alone.tables
 
 
-def test_unconfigured_features_need_attention(one_node):
+def test_unconfigured_features_are_not_met(one_node):
     one_node.start()
     report = Report(one_node)
     for section_id, text in (("log", "audit log is disabled"), ("logins", "audit log is disabled"), ("restores", "no backup targets"),
                              ("zones", "loses its quorum"), ("access", "Authentication is disabled"),
-                             ("access", "The grace period is 0"),
-                             ("standbys", "All records would be lost")):
-        report.expect(section_id, "attention", text)
+                             ("privileges", "The grace period is 0"), ("erasure", "No subjects are configured."),
+                             ("standbys", "no standbys and no known backup")):
+        report.expect(section_id, "not met", text)
     assert "Failed logins" not in report.tables
-    report.expect("erasure", "ok", "No subjects are configured. A deleted record stays in backups")
-    report.expect("record", "ok", "No record was specified.")
+    assert set(report.sections) - set(report.not_proved()) == {"tls"} and "record" not in report.sections
     assert "any client may remove members" in one_node.nodes[0].log()
 
 
@@ -290,36 +295,39 @@ def test_a_long_table_is_reported_as_truncated(one_node):
         Report(one_node, "--record", "person/1").expect_no("record", "the newest")
         revisions.append(put(request, timeout=WAIT_TIMEOUT_S).header.revision)
     report = Report(one_node, "--record", "person/1")
-    report.expect("record", "ok", "Calls: these are the newest 1000 of 1001.")
+    assert report.results("record", "Calls: these are the newest 1000 of 1001.") == ["note"]
+    assert "1001 successful calls" in report.conclusion("record")
     assert [row["revision"] for row in report["Calls"]] == revisions[1:]
 
 
-def test_the_report_is_green_after_init_with_a_backup_target(stack, tmp_path):
-    (tmp_path / "target").mkdir()
-    cluster = Initialized(stack, f"--backup=file://{tmp_path}/target")
-    cluster.start_all()
-    assert cluster.root("put", "a", "b").returncode == 0
-    wait_for(lambda: cluster.root("backup", "create").returncode == 0, "a backup")
-    wait_for(lambda: cluster.root("audit", "report", "--since", "90d").returncode == 0, "a green report")
-    assert '"who":"administrator","name":"root"' in cluster.root("audit", "report", "--json").stdout.replace(" ", "")
+def test_a_subject_that_is_kept_beyond_its_retention_is_reported(one_node):
+    audited.configure(one_node.nodes)
+    erasing.start_with_subjects(one_node)
+    one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "1s"}]})
+    one_node.put("person/1/notes", "x")
+    wait_report(one_node, "retention", "Kept beyond").expect("retention", "not met", "the retention period: person/1/.")
+    erasing.erase(one_node, "person/1/")
+    Report(one_node).expect("retention", "proved", "no erasure or purge before the end")
 
 
-def test_time_without_authentication_or_auditing_needs_attention(one_node):
+def test_time_without_authentication_or_auditing_is_not_met(one_node):
     node, = one_node.nodes
     audited.configure([node])
     one_node.start()
     one_node.put("person/1", "x")
     add_users(one_node)
-    Report(one_node).expect("access", "attention", "Authentication was disabled")
+    Report(one_node).expect("access", "not met", "Authentication was disabled")
 
     def open_briefly():
         one_node.strongroom("auth", "disable")
         one_node.strongroom("auth", "enable")
+    one_node.strongroom("user", "grant-role", "root", "carer")  # without a grace period
+    assert [row["operation"] for row in Report(one_node)["Widened grants"]] == ["auth.user_grant"]
     start = audited.now()
     one_node.strongroom("auth", "enable")  # changes nothing
     end = audited.now()
     open_briefly()
-    Report(one_node, "--since", start).expect("access", "attention", "Authentication was disabled from")
+    Report(one_node, "--since", start).expect("access", "not met", "Authentication was disabled from")
 
     later = audited.now()
     reload(node, {"audit": {"enabled": False}})
@@ -327,9 +335,8 @@ def test_time_without_authentication_or_auditing_needs_attention(one_node):
     reload(node, {})
     blind, clean = (Report(one_node, "--record", "person/1", "--since", *words) for words in ([later], [start, "--until", end]))
     for section_id in ("log", "record", "keys", "logins", "access"):
-        blind.expect(section_id, "attention", "Auditing was disabled from")
-        assert [one["text"][:21] for one in clean.sections[section_id]["findings"] if one["result"] != "ok"] == (
-            ["The grace period is 0"] if section_id == "access" else [])
+        blind.expect(section_id, "not met", "Auditing was disabled from")
+        assert section_id not in clean.not_proved()
 
 
 def test_an_exposed_master_key_and_failing_or_unknown_targets_are_reported(tmp_path):
@@ -337,20 +344,20 @@ def test_an_exposed_master_key_and_failing_or_unknown_targets_are_reported(tmp_p
     node, = site.nodes
     with contextlib.closing(site.cluster) as cluster:
         cluster.start()
-        for directory in (site.target, node.data_dir):
+        for directory, place in ((site.target, "backup target"), (node.data_dir, "data directory")):
             assert node.stop() == 0
             os.link(node.master_key_path, directory / "master.key")
             configure(node, {"encryption.master_key.file": str(directory / "master.key")})
             node.start()
             cluster.wait_ready()
-            Report(cluster).expect("encryption", "attention", "a copy includes it")
-        wait_for(lambda: Report(cluster).sections["restores"]["result"] == "ok", "a restore test")
+            Report(cluster).expect("encryption", "not met", f"{place}, so a copy includes it")
+        wait_for(lambda: Report(cluster).sections["restores"]["result"] == "proved", "a restore test")
         site.target.rename(tmp_path / "unmounted")
         cluster.put("a", "b")
-        wait_report(cluster, "restores", "backup to far failed").expect("restores", "attention", "backup to far failed")
+        wait_report(cluster, "restores", "backup to far failed").expect("restores", "not met", "backup to far failed")
         node.backup["targets"] = [{"name": "new", "url": f"file://{tmp_path}/new"}]
         reload(node, {}, check=False)
-        assert Report(cluster).results("restores", "has the target far, but") == ["unknown"]
+        assert Report(cluster).results("restores", "has the target far, but") == ["not verifiable"]
 
 
 def test_a_standby_that_is_down_or_has_no_leader(tmp_path):
@@ -359,14 +366,14 @@ def test_a_standby_that_is_down_or_has_no_leader(tmp_path):
         cluster.start()
         second.kill()
         down = f"Standby {second.name} is down"
-        wait_report(cluster, "standbys", down, "--timeout", "1", nodes=[voter]).expect("standbys", "attention", down)
+        wait_report(cluster, "standbys", down, "--timeout", "1", nodes=[voter]).expect("standbys", "not met", down)
         voter.kill()
         alone = wait_report(cluster, "standbys", "no contact with a leader", "--timeout", "1", nodes=[first])
-        alone.expect("standbys", "unknown", "no contact with a leader")
+        alone.expect("standbys", "not verifiable", "no contact with a leader")
 
 
 @pytest.mark.parametrize("voters, standbys, section_id, text", [(3, 0, "zones", "loses its quorum"), (1, 1, "standbys", "is lagging")])
-def test_a_member_that_is_up_but_far_behind_needs_attention(tmp_path, voters, standbys, section_id, text):
+def test_a_member_that_is_up_but_far_behind_is_reported(tmp_path, voters, standbys, section_id, text):
     with contextlib.closing(Cluster(tmp_path, voters, standbys=standbys)) as cluster:
         cluster.storage.update(log_retention_bytes=0, log_segment_bytes=1 << 20)
         for node in cluster.nodes:
@@ -374,7 +381,7 @@ def test_a_member_that_is_up_but_far_behind_needs_attention(tmp_path, voters, st
         cluster.start()
         leader = cluster.wait_leader()
         behind = next(node for node in cluster.nodes if node is not leader)
-        wait_for(lambda: Report(cluster).sections[section_id]["result"] == "ok", "all members to be up")
+        wait_for(lambda: Report(cluster).sections[section_id]["result"] == "proved", "all members to be up")
         behind.kill()
         cluster.wait_member(behind.name, up=False)
         for _ in range(60):  # more than the leader keeps in its log, and a minute of transfer
@@ -384,4 +391,4 @@ def test_a_member_that_is_up_but_far_behind_needs_attention(tmp_path, voters, st
                 wait_for(lambda least=seconds_behind: cluster.members()["members"][behind.name]["lag_ms"] > least * 1000, "the lag to grow")
         behind.start()
         cluster.wait_member(behind.name, up=True, caught_up=False)
-        wait_report(cluster, section_id, text, "--timeout", "1", nodes=[leader]).expect(section_id, "attention", text)
+        wait_report(cluster, section_id, text, "--timeout", "1", nodes=[leader]).expect(section_id, "not met", text)

@@ -146,7 +146,7 @@ def test_reads_that_were_not_audited_at_the_time(audited):
     time.sleep(2)
     period = ("--since", now(), "--until", now())
     expect(audited, INCOMPLETE, "not audited", "--key", "ward/1")
-    Report(audited, "--record", "ward/1").expect("record", "attention", "its readers are unknown")
+    Report(audited, "--record", "ward/1").expect("record", "not met", "its readers are unknown")
     set_prefixes()
     for key, code in (("ward/1", 0), (odd + "1", 0), ("bill/1", INCOMPLETE), ("x", INCOMPLETE)):
         expect(audited, code, "", "--key", key, *period)
@@ -184,7 +184,7 @@ def test_a_wrong_clock_does_not_hide_an_entry(one_node):
         assert operations(one_node, "--writes", "--key", key, "--since", "3h") == ["put"]
     assert operations(one_node, "--writes", "--key", "last", *period) == ["put"]
     assert operations(one_node, "--writes", "--key", "last", "--since", now()) == []
-    Report(one_node, *period).expect("log", "unknown", "clock was wrong")
+    Report(one_node, *period).expect("log", "not verifiable", "clock was wrong")
 
 
 def test_a_node_that_may_have_missed_a_prefix_serves_no_reads(tmp_path):

@@ -67,7 +67,7 @@ def test_a_new_one_day_certificate_causes_no_warning(one_node):
     expires, lifetime = map(int, re.findall(r'_seconds\{port="peer",certificate="own"\} (\d+)', admin(node, "/metrics")[1]))
     assert abs(expires - time.time() - 86400) < 600 and 86400 <= lifetime <= 2 * 86400
     assert "[!]" not in admin(node, "/readyz?verbose")[1]
-    assert Report(one_node).sections["tls"]["result"] == "ok"
+    assert Report(one_node).sections["tls"]["result"] == "proved"
 
 
 def test_certificates_that_expire_soon_are_reported(with_clocks):
@@ -82,12 +82,12 @@ def test_certificates_that_expire_soon_are_reported(with_clocks):
     assert "the certificate of the client port expires in 19 days" in with_clocks.status()
     assert {("certificate_expiring", f"n{i}/peer/own") for i in (1, 2, 3)} <= set(with_clocks.findings([node]))
     with_clocks.go_to(VALID_DAYS - 14.1)
-    assert Report(with_clocks, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
+    assert Report(with_clocks, env=node.environment).sections["tls"]["result"] == "proved"  # by the node's clock
     with_clocks.go_to(VALID_DAYS - 13.9)
     report = Report(with_clocks, env=node.environment)
-    assert report.results("tls", "has less than 14 days left") == ["attention"] * 3  # the CA is not reported
+    assert report.results("tls", "has less than 14 days left") == ["not met"] * 3  # the CA is not reported
     for one in with_clocks.nodes:
-        report.expect("tls", "attention", f"CN={one.name}")
+        report.expect("tls", "not met", f"CN={one.name}")
 
 
 def test_new_certificates_are_loaded_without_a_restart(with_clocks):

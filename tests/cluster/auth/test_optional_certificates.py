@@ -108,7 +108,7 @@ def test_a_password_gives_the_permissions_of_its_user(node):
     assert "permission denied" in etcdctl("put", "billing/1", "x")
     assert "keepalived" in etcdctl("lease", "keep-alive", "--once", etcdctl("lease", "grant", "600").split()[1])
     assert "nurse" in node.cluster.strongroom("audit", "search", "--operation", "put", client="root").stdout
-    Report(node.cluster, client="root").expect("tls", "attention", "a password and no certificate")
+    Report(node.cluster, client="root").expect("tls", "not met", "a password and no certificate")
     with channel(node) as client:
         request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"care/1", start_revision=1))
         watch = rpc_pb2_grpc.WatchStub(client).Watch(iter([request]), timeout=WAIT_TIMEOUT_S,

@@ -76,7 +76,7 @@ def test_an_expired_revocation_list(node, expired):
     revoke(node, "lost")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     faults.set_clock(node, 365 * 86400 - 200)
-    assert Report(cluster, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
+    assert Report(cluster, env=node.environment).sections["tls"]["result"] == "proved"  # by the node's clock
     before = connect(good, node.client_port)
     faults.set_clock(node, 365 * 86400 + 1)  # the session ticket is still valid
     assert bool(connect(good, node.client_port, before.session)) == (expired == "warn")
@@ -87,7 +87,7 @@ def test_an_expired_revocation_list(node, expired):
         assert "revocation list of the peer port has expired" in cluster.status()
         page = Report(cluster, env=node.environment)
         for port in ("client", "peer", "admin"):
-            page.expect("tls", "attention", f"A revocation list of n1 {port} has expired.")
+            page.expect("tls", "not met", f"A revocation list of n1 {port} has expired.")
 
 
 def test_one_voters_list_revokes_on_every_node_for_good(cluster):
@@ -105,7 +105,7 @@ def test_one_voters_list_revokes_on_every_node_for_good(cluster):
     wait_for(lambda: not any(map(is_served, connections)), "all nodes to close the connections")
     assert not connect(stolen, without.client_port, session)
     cluster.wait_revoked()
-    assert Report(cluster).sections["tls"]["result"] == "ok"
+    assert Report(cluster).sections["tls"]["result"] == "proved"
 
     configure(first, {})
     configure(outdated, {"client.tls.crl": lists["lost"]})
@@ -190,7 +190,7 @@ def test_revocations_that_are_not_replicated_are_reported(node):
     assert ("revocation_local", "n1") not in cluster.findings()
     install([serial, *range(1, 5001)], x509.ReasonFlags.key_compromise)
     assert ("revocation_local", "n1") in cluster.findings()
-    Report(cluster).expect("tls", "attention", "The cluster has not recorded all revocations of n1 client")
+    Report(cluster).expect("tls", "not met", "The cluster has not recorded all revocations of n1 client")
     install([serial, *range(1, 1500)], x509.ReasonFlags.key_compromise)  # two commands
     cluster.wait_revoked()
     assert re.findall(r"cluster's revocations\" count=(\d+)", node.log()) == ["1024", "1500"]

@@ -35,7 +35,7 @@ def test_a_restore_to_before_authentication_was_enabled(tmp_path):
         add_users(cluster)
         back_up(deployment)
         restore(deployment, "--at", point)
-        Report(cluster, "--until", moment).expect("access", "attention", "Authentication was disabled")
+        Report(cluster, "--until", moment).expect("access", "not met", "Authentication was disabled")
         Report(cluster, "--since", audited.now()).expect_no("access", "Authentication was disabled")
 
 
@@ -52,11 +52,11 @@ def test_a_restore_to_before_authentication_was_disabled(tmp_path):
         restore(deployment, "--at", point)
         assert cluster.strongroom("user", "list").stdout.split() == ["app"]
         restored = audited.now()
-        Report(cluster, "--since", restored).expect("access", "attention", "Authentication is disabled")
+        Report(cluster, "--since", restored).expect("access", "not met", "Authentication is disabled")
         for line in ("user add root --no-password", "user grant-role root root", "auth enable"):
             cluster.strongroom(*line.split())
         Report(cluster, "--until", moment).expect_no("access", "disabled")
-        Report(cluster, "--since", restored).expect("access", "attention", "Authentication was disabled")
+        Report(cluster, "--since", restored).expect("access", "not met", "Authentication was disabled")
 
 
 def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):

@@ -138,12 +138,12 @@ def test_a_flipped_bit_is_detected_and_reported(make_cluster):
              in backups.page(node, "metrics"), "the metric to show the failure")
     assert not backups.target_status(node)["restore_test"]["success"]
     report = Report(cluster, nodes=[node])
-    report.expect("restores", "attention", f"The last restore test at far failed: {bad['test_failure']}")
-    report.expect("restores", "attention", "No restore test at far has passed")
+    report.expect("restores", "not met", f"The last restore test at far failed: {bad['test_failure']}")
+    report.expect("restores", "not met", "No restore test at far has passed")
     cluster.strongroom("backup", "create")
     good = wait_for(lambda: (found := backups.list()[-1])["test_passed"] and found, "a successful restore test")
     assert good["sequence"] > bad["sequence"]
-    wait_for(lambda: Report(cluster).sections["restores"]["result"] == "ok", "the report to clear the failure")
+    wait_for(lambda: Report(cluster).sections["restores"]["result"] == "proved", "the report to clear the failure")
 
 
 def test_the_report_shows_a_later_failure_and_a_missing_tested_backup(make_cluster):
@@ -153,14 +153,14 @@ def test_the_report_shows_a_later_failure_and_a_missing_tested_backup(make_clust
     backups.configure()
     cluster.start()
     backups.wait_full_backups(1)
-    Report(cluster).expect("restores", "attention", "No restore test at far has passed")
+    Report(cluster).expect("restores", "not met", "No restore test at far has passed")
 
     def rescan_target():  # a node checks its target at startup, and only rarely afterward
         assert cluster.nodes[0].stop() == 0
         cluster.start()
     backups.run_test()
     rescan_target()
-    assert backups.wait_tested()["test_passed"] and Report(cluster).sections["restores"]["result"] == "ok"
+    assert backups.wait_tested()["test_passed"] and Report(cluster).sections["restores"]["result"] == "proved"
     [tested] = backups.target.glob("*/full/*.sra")
 
     cluster.strongroom("backup", "create")
@@ -168,13 +168,13 @@ def test_the_report_shows_a_later_failure_and_a_missing_tested_backup(make_clust
     backups.run_test(code=1)
     rescan_target()
     report = wait_report(cluster, "restores", "failed")
-    report.expect("restores", "attention", "The last restore test at far failed")
+    report.expect("restores", "not met", "The last restore test at far failed")
     report.expect_no("restores", "No restore")
     report.expect_no("restores", "missing")
 
     tested.unlink()
     rescan_target()
-    wait_report(cluster, "restores", "missing").expect("restores", "attention", "The tested backup is missing at far.")
+    wait_report(cluster, "restores", "missing").expect("restores", "not met", "The tested backup is missing at far.")
 
 
 def test_backup_test_needs_only_the_recovery_key(make_cluster):

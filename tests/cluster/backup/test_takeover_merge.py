@@ -191,7 +191,7 @@ def test_a_recovery_keeps_the_time_without_authentication_in_the_report(site):
     move(site.first, "recovered")
     assert accept_losses(recover(site.cluster, site.first, [stale], "--takeover-key", site.key), LATER_BACKUPS).returncode == 0
     site.cluster.start()
-    Report(site.cluster).expect("access", "attention", "Authentication was disabled")
+    Report(site.cluster).expect("access", "not met", "Authentication was disabled")
 
 
 # ---- Later clusters ----

@@ -79,7 +79,8 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
     regions.start()
     erasure.put(voter, b"person/1/name", b"secret")
     regions.wait_member("s1", lag_ms=0, caught_up=True)
-    Report(regions).expect("standbys", "ok", 'A promotion in region "secondary" would lose')
+    report = Report(regions)
+    assert "standbys" not in report.not_proved() and 'A promotion in region "secondary" would lose' in report.conclusion("standbys")
 
     standby.process.send_signal(signal.SIGSTOP)
     regions.wait_member("s1", up=False)
@@ -91,7 +92,7 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
     wait_for(lambda: lag_s(voter) >= 3 and checks(regions) > passed, "the lag to grow, and a check without the standby")
     assert re.search(r"standby lag \(RPO\) [3-9]|\(RPO\) \d\d", regions.status())
     assert re.search(r"secondary/x +standby +down, lag \d", regions.strongroom("member", "list").stdout)
-    Report(regions).expect("standbys", "attention", "Standby s1 is down")
+    Report(regions).expect("standbys", "not met", "Standby s1 is down")
     wait_for(lambda: any(one.destroyed for one in erasure.status(voter).state.members), "the voter to destroy the key")
     assert erasure.status(voter).state.completed == 0
     assert "s1: NOT RELOADED" in regions.strongroom("cluster", "reload", check=False).stdout

@@ -150,7 +150,7 @@ def test_a_systemd_credential_changes_only_on_restart(one_node, monkeypatch):
     stays = one_node.strongroom("key", "rewrap", check=False)
     assert stays.returncode == 1 and "master key unchanged" in stays.stderr and "restart" in stays.stderr
     assert keys(one_node, "master")[0]["source"] == "encryption.master_key.credential"
-    Report(one_node).expect("encryption", "ok", "The master key of n1 is on its machine.")
+    Report(one_node).expect("encryption", "not verifiable", "The master key of n1 is provided by its machine")
     assert "systemd-run" in node.run_once("--check").stderr
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
     assert node.run_once("--check").returncode == 0
@@ -159,12 +159,12 @@ def test_a_systemd_credential_changes_only_on_restart(one_node, monkeypatch):
 def test_the_report_does_not_vouch_for_a_key_command(one_node):
     start_with(one_node, command=f"env TOKEN=hunter2 cat {one_node.nodes[0].master_key_path}")
     report = Report(one_node)
-    report.expect("encryption", "unknown", "The master key of n1 comes from a command, whose source this report cannot determine")
-    report.expect_no("encryption", "is on its machine")
+    report.expect("encryption", "not verifiable", "The master key of n1 comes from a command, whose source this report cannot determine")
+    report.expect_no("encryption", "by its machine")
     assert [row["source"] for row in report["Decryption keys"]] == ["encryption.master_key.command"]
     assert "hunter2" not in str(report.report)
     report = Report(one_node, "--key-service", "Vault in London")
-    report.expect("encryption", "ok", "The operator states that it uses the following service, which this report has not verified: Vault in London")
+    report.expect("encryption", "not verifiable", "The operator states that it uses the following service, which this report has not verified: Vault in London")
 
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
@@ -201,7 +201,7 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     node = start_with(one_node)
     wait_for(lambda: "overdue" in keys(one_node, "master")[0]["blocked_reason"], "the key to be overdue")
     obstacle = keys(one_node, "master")[0]["blocked_reason"]
-    Report(one_node).expect("keys", "attention", f"The rotation of the master key of n1 is blocked: {obstacle}")
+    Report(one_node).expect("keys", "not met", f"The rotation of the master key of n1 is blocked: {obstacle}")
     write_keys(node.master_key_path, new := os.urandom(32), search.master_key(node))
     wait_for(lambda: "keyring rewrapped" in node.log(), "the new key")
     assert search.data_keys(node, new)

@@ -29,7 +29,7 @@ def start(deployment, size):  # noqa: F811
 
 def check_waits_for_a_wipe(cluster, node, kind, name):
     assert not erase(cluster, SUBJECT)["complete"]
-    Report(cluster).expect("erasure", "attention", f"({kind} {name}) is not recorded as wiped")
+    Report(cluster).expect("erasure", "not met", f"({kind} {name}) is not recorded as wiped")
     erase(cluster, "person/2/")  # meanwhile, the leader could have completed the first
     assert status(node).state.completed == 0
     assert record_wipes(cluster) == [(kind, name)]

@@ -77,7 +77,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"person/2/notes" in exported and b"person/1/" not in exported
     assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "status").stdout
-    assert Report(cluster).results("erasure", "grace period: 1.") == ["attention"]
+    assert Report(cluster).results("erasure", "grace period: 1.") == ["not met"]
 
     assert not cancel_erasure(cluster, SUBJECT)["hidden"]
     assert records(node) == records(node, revision=before) == ALL_RECORDS
@@ -191,7 +191,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
     full = [one for one in result["readable_backups"] if one["type"] == "full"]
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
-    assert Report(cluster).results("erasure", "The last backup with such values expires by 2") == ["attention"]
+    assert Report(cluster).results("erasure", "The last backup with such values expires by 2") == ["not met"]
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "status").stdout
     assert node.stop() == 0
     assert not Investigator(deployment.key).read_node(node).finds(needles)
@@ -253,4 +253,4 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(deployment)
     put(deployment.start(), b"person/1/old", b"encrypted by subject")
     cluster.strongroom("erase", SUBJECT, "--reason", "article 17", "--yes", "--wait", "0")
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
-    assert Report(cluster).results("erasure", "This report cannot inspect them") == ["unknown"]
+    assert Report(cluster).results("erasure", "This report cannot inspect them") == ["not verifiable"]

@@ -185,7 +185,9 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
     run_confirmed(cluster, "user", "grant-role", "app", "root")
     assert "cluster.administrators" in error_of(cluster, "pending", "confirm", result["pending"], client="app")
     firing(node, tmp_path, ["policy"])
-    Report(cluster, client="root").expect("access", "attention", "Pending actions that weaken the policy")
+    report = Report(cluster, client="root")
+    report.expect("grants", "not met", "Pending actions take effect")
+    report.expect("privileges", "not met", "The holder of the CA key can act as these administrators")
 
     run(cluster, "erase", "person/1/", "--reason", "theft", "--yes")
     for client in ("root", "app"):

@@ -7,7 +7,7 @@ import struct
 from harness.cluster import wait_for
 from harness.process import preload
 
-RESULTS = ("ok", "unknown", "attention")  # from best to worst
+RESULTS = ("note", "proved", "not verifiable", "not met")  # from best to worst
 
 
 class Report:
@@ -19,10 +19,19 @@ class Report:
         self.sections = {section["id"]: section for section in self.report["sections"]}
         self.tables = {table["title"]: table for section in self.sections.values() for table in section["tables"]}
         for section in self.sections.values():  # a section's result is that of its worst finding
-            assert section["result"] == max(["ok", *(one["result"] for one in section["findings"])], key=RESULTS.index)
+            assert section["result"] == max((one["result"] for one in section["findings"]), key=RESULTS.index) != "note"
+            assert all(("remedy" in one) == one["result"].startswith("not ") for one in section["findings"])
+            assert section["conclusion"] and (section["conclusion"] != "Unknown." or section["result"] != "proved")
 
     def __getitem__(self, title):
         return self.tables[title]["rows"]
+
+    def conclusion(self, section_id):
+        return self.sections[section_id]["conclusion"]
+
+    def not_proved(self):
+        """Returns the result of each section that is not proved."""
+        return {section_id: section["result"] for section_id, section in self.sections.items() if section["result"] != "proved"}
 
     def results(self, section_id, text):
         """Returns the results of the section's findings that contain text."""
@@ -43,8 +52,13 @@ def wait_report(cluster, section_id, text, *words, **options):
                     f'the report to contain "{text}"')
 
 
-def report_after_days(days, cluster):
-    """Returns the report with the command's clock advanced by days, as if the cluster had been idle."""
-    clock = cluster.dir / "report-clock"
+def days_later(days, directory):
+    """Returns the environment of a command whose clock is advanced by days."""
+    clock = directory / "report-clock"
     clock.write_bytes(struct.pack("q", int(days * 86400e9)))
-    return Report(cluster, env={**preload("clock_shift"), "STRONGROOM_CLOCK_SHIFT": str(clock)})
+    return {**preload("clock_shift"), "STRONGROOM_CLOCK_SHIFT": str(clock)}
+
+
+def report_after_days(days, cluster):
+    """Returns the report as if the cluster had been idle for days."""
+    return Report(cluster, env=days_later(days, cluster.dir))

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the report section on retention: what the policy keeps for how long, what was removed
+ * earlier, and what is kept longer.
+ *
+ * The records of an erased subject no longer show when their retention would have ended. So apply
+ * writes that time into the audit entry, as retained_until, and this section searches for it.
+ */
+#include "client/cli/audit/report.h"
+#include "proto/erasure.pb-c.h"
+
+static void add_period(json_t *rows, const char *what, const char *keys, json_t *kept)
+{
+    report_add_row(rows, "{ss so so}", "what", what, "keys", report_json_text(keys), "kept", kept);
+}
+
+static void list_record_periods(struct report *report, json_t *rows)
+{
+    const struct sr_policy *policy = &report->policy;
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        const struct sr_retention_rule *rule = &policy->storage.retention[i];
+        const char *period = report_period(report, rule->period_ms);
+        add_period(rows, "every version", rule->keys,
+                   json_sprintf("%s after the last write", period));
+        report_conclude(report, "Every version of %s: %s after the last write.", rule->keys,
+                        period);
+    }
+    const char *history = "until a client compacts";
+    if (policy->storage.history_retention_revisions > 0) {
+        history = report_count(report, policy->storage.history_retention_revisions, "revision");
+    } else if (policy->storage.history_retention_ms > 0) {
+        history = report_period(report, policy->storage.history_retention_ms);
+    }
+    add_period(rows, "replaced and deleted versions", "all others", json_string(history));
+    report_conclude(report, "%s: %s.",
+                    policy->storage.retention_count > 0 ? "Other history" : "History", history);
+}
+
+static void list_other_periods(struct report *report, json_t *rows)
+{
+    if (report->policy.audit.enabled) {
+        const char *period = report_period(report, report->policy.audit.retention_ms);
+        add_period(rows, "audit entries", "", json_string(period));
+        report_conclude(report, "Audit log: %s.", period);
+    }
+    const struct sr_config_backup *backup = report->policy.backup;
+    if (backup != NULL) {
+        add_period(rows, "full backups", "",
+                   json_sprintf("the last %u, %u daily, %u monthly, and %u yearly",
+                                backup->retention.last, backup->retention.daily,
+                                backup->retention.monthly, backup->retention.yearly));
+        add_period(rows, "incremental backups", "",
+                   json_string(report_count(report, backup->retention.incremental_days, "day")));
+    }
+}
+
+static void list_due(struct report *report)
+{
+    Strongroom__V1__ListDueRequest request = STRONGROOM__V1__LIST_DUE_REQUEST__INIT;
+    json_t *subjects = report_new_names(report);
+    do {
+        const Strongroom__V1__ListDueResponse *page =
+            report_call(report, "/strongroom.v1.Erasure/ListDue", &request.base,
+                        &strongroom__v1__list_due_response__descriptor);
+        if (page == NULL) {
+            return;
+        }
+        for (size_t i = 0; i < page->n_subjects; i++) {
+            report_add_name(subjects, sr_bytes_from(page->subjects[i]->subject));
+        }
+        request.page_token = page->next_page_token;
+    } while (request.page_token.len > 0 && json_object_size(subjects) < REPORT_ENTRIES_MAX);
+    if (json_object_size(subjects) > 0) {
+        report_not_met(report, "Erase or hold the subjects that `strongroom erase due` lists.",
+                       "Kept beyond the retention period: %s.", report_names(report, subjects));
+    }
+}
+
+void report_retention(struct report *report)
+{
+    if (!report_check_request(report, &report->policy_err)) {
+        return;
+    }
+    json_t *rows = report_add_table(report, "Retention periods", "strongroom policy show");
+    list_record_periods(report, rows);
+    list_other_periods(report, rows);
+    if (report->policy.storage.retention_count == 0) {
+        report_not_verifiable(report, "Set storage.retention in the policy.",
+                              "The policy states no retention period for any record.");
+    } else if (report->policy.erasure.subjects_count > 0) {
+        list_due(report);
+    }
+    if (!report_check_audit_coverage(report)) {
+        return;
+    }
+    const struct report_entries *early = &report->found[REPORT_TOPIC_EARLY_REMOVALS];
+    report_summarize_entries(report, REPORT_TOPIC_EARLY_REMOVALS, "early removal");
+    if (early->effective_count > 0) {
+        report_not_met(report, "File the legal basis of each with this report.",
+                       "Erased or purged before the end of the retention period: %s.",
+                       report_names(report, early->subjects));
+    } else {
+        report_prove(
+            report,
+            "The verified audit log has no erasure or purge before the end of a retention period.");
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_EARLY_REMOVALS);
+}
