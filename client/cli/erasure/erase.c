@@ -258,8 +258,9 @@ static int check_subjects(struct command_context *ctx, struct erase *erase, stru
         return code;
     }
     erase->may_read_status = list->may_read_status;
-    if (erase->confirms) { /* a request that is replaced during the prompt was not reviewed */
-        list->revision = list->last_request;
+    if (erase->confirms) { /* a request that is made during the prompt was not reviewed */
+        list->revision =
+            list->last_request > 0 ? list->last_request : 1; /* 0 would skip the check */
     }
     if (list->legacy_revision > 0 && !erase->cancels) {
         output_warning(

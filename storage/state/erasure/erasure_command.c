@@ -383,7 +383,8 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     bool is_held = sr_hold_set_protects(retention.holds, step->keys.begin);
     if (is_held && kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         step->error = SR_API_SUBJECT_HELD;
-    } else if (hidden == NULL && step->command->unchanged_since > 0) {
+    } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE && hidden == NULL &&
+               step->command->unchanged_since > 0) {
         SR_TRY(check_unchanged(step, err));
     }
     if (step->error != SR_API_NONE) {
