@@ -166,12 +166,31 @@ static void add_age(struct report *report, json_t *rows, const char *member,
     }
 }
 
+/* The oldest active key of one kind, on any member. */
+struct oldest_key {
+    const char *kind; /* as in Key.kind */
+    const char *name;
+    uint64_t since_ms; /* 0: none is known */
+};
+
+static void note_age(struct oldest_key *oldest, size_t count, const Strongroom__V1__Key *key)
+{
+    if (key->created_ms == 0 || strcmp(key->state, "active") != 0) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(key->kind, oldest[i].kind) == 0 &&
+            (oldest[i].since_ms == 0 || key->created_ms < oldest[i].since_ms)) {
+            oldest[i].since_ms = key->created_ms;
+        }
+    }
+}
+
 void report_key_rotation(struct report *report)
 {
-    struct {
-        const char *kind;
-        uint64_t since_ms; /* of the oldest active key; 0: none is known */
-    } oldest[] = {{"master", 0}, {"data", 0}, {"backup", 0}};
+    struct oldest_key oldest[] = {{"master", "Oldest master key", 0},
+                                  {"data", "Oldest data key", 0},
+                                  {"backup", "Backup secret", 0}};
     const size_t kind_count = sizeof(oldest) / sizeof(oldest[0]);
     uint64_t due_ms = UINT64_MAX;
     json_t *rows = report_add_table(report, "Keys", "strongroom key list");
@@ -181,17 +200,12 @@ void report_key_rotation(struct report *report)
             const Strongroom__V1__Key *key = list->keys[k];
             add_age(report, rows, list->node, key);
             due_ms = key->due_ms != 0 && key->due_ms < due_ms ? key->due_ms : due_ms;
-            for (size_t n = 0; key->created_ms != 0 && n < kind_count; n++) {
-                if (strcmp(key->kind, oldest[n].kind) == 0 && strcmp(key->state, "active") == 0 &&
-                    (oldest[n].since_ms == 0 || key->created_ms < oldest[n].since_ms)) {
-                    oldest[n].since_ms = key->created_ms;
-                }
-            }
+            note_age(oldest, kind_count, key);
         }
     }
     for (size_t n = 0; n < kind_count; n++) {
         if (oldest[n].since_ms != 0) {
-            report_conclude(report, "Oldest %s key in use: %s.", oldest[n].kind,
+            report_conclude(report, "%s: since %s.", oldest[n].name,
                             report_date(report, oldest[n].since_ms));
         }
     }
