@@ -159,6 +159,9 @@ enum sr_grpc_code {
     X(ACCESS_PENDING, FAILED_PRECONDITION,                                                         \
       "strongroom: this change widens access, so it waits for a second administrator or for the "  \
       "grace period")                                                                              \
+    X(DECLARATIONS_STALE, FAILED_PRECONDITION,                                                     \
+      "strongroom: users, roles, or indexes have changed since this policy was requested: apply "  \
+      "it again")                                                                                  \
     X(TOO_FEW_REPLICAS, FAILED_PRECONDITION,                                                       \
       "strongroom: protected keys would have too few replicas: add a member first, or lower "      \
       "cluster.zone_failure_tolerance in the policy")                                              \

@@ -288,7 +288,12 @@
 /* Entries of cluster.public_keys. */
 #define SR_BOUND_KEYS_MAX 256
 /* Identities that are revoked by name. An administrator can be revoked even beyond this. */
-#define SR_REVOKED_IDENTITIES_MAX 512
+#define SR_REVOKED_IDENTITIES_MAX 1024
+/* Those that one administrator has revoked. The rest stays free, in case that is a thief. */
+#define SR_REVOKED_BY_ONE_MAX 512
+/* Remembered names of users and roles that have had access to protected keys. From this many, all
+ * names count as such. */
+#define SR_GUARDED_NAMES_MAX 8192
 /* The log that the leader retains for a follower that is fetching a snapshot: this multiple of its
  * normal retention, but at least the minimum size, and for at most the maximum time. After that,
  * the follower starts over. */

@@ -27,6 +27,7 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -174,6 +175,8 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
 {
     static char reason[] = "the grace period has expired";
     static char held[] = "the subject is under a legal hold";
+    static char revoked[] = "the administrator who requested it is revoked";
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(node->store);
     const struct sr_hidden_subject *due[EXPIRY_BATCH];
     Strongroom__ErasureErase requests[EXPIRY_BATCH];
@@ -195,8 +198,10 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
         changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
         /* A restore takes the holds and the hidden subjects from different times. */
-        if (sr_hold_set_protects(retention.holds, due[count]->prefix)) {
-            requests[count].reason = held;
+        bool is_held = sr_hold_set_protects(retention.holds, due[count]->prefix);
+        if (is_held || sr_identities_is_revoked_administrator(&node->config->policy, policy,
+                                                              due[count]->requester)) {
+            requests[count].reason = is_held ? held : revoked;
             changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
         }
         count++;

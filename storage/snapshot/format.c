@@ -26,6 +26,7 @@
      (size_t)SR_INDEXES_MAX * 896 + (size_t)2 * SR_KEY_BYTES_MAX +                                 \
      (size_t)SR_PENDING_ACTIONS_MAX * (1024 + SR_HOLD_NAME_BYTES_MAX) +                            \
      (size_t)(SR_REVOKED_IDENTITIES_MAX + SR_ADMINISTRATORS_MAX) * (2 * SR_ACTOR_BYTES_MAX + 32) + \
+     (size_t)SR_GUARDED_NAMES_MAX * 8 +                                                            \
      (size_t)SR_EMERGENCIES_MAX * (1024 + SR_EMERGENCY_SUBJECT_BYTES_MAX) +                        \
      (size_t)SR_PENDING_ACTIONS_MAX * SR_REVOKED_PER_COMMAND_MAX * 8 +                             \
      (size_t)SR_REVOKED_MAX * 8 + (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX + \

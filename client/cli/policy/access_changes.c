@@ -189,6 +189,7 @@ static void print_users(const Strongroom__AuthState *current, struct sr_widening
     SR_AUTO(sr_access_changes_close) struct sr_access_changes declared;
     sr_access_changes_open(&declared, users, policy->access);
     SR_AUTO_PTR(sr_free) bool *widens = sr_calloc(declared.count + 1, sizeof(bool));
+    sr_remember_guarded_names(&arena, users, scope.keys);
     scope.users = users;
     for (size_t i = 0; i < declared.count; i++) {
         bool is_changed = false;

@@ -10,7 +10,9 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "storage/state/auth/protected_keys.h"
 #include "storage/state/auth/users_command.h"
+#include "storage/state/auth/widening.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -106,13 +108,31 @@ Strongroom__AuthState *sr_users_state_copy(const struct sr_store *store, struct 
     return users;
 }
 
+/* A restore installs users without a command, so apply's cached keys can be out of date. */
+static void remember_guarded_names(struct sr_store *store, struct sr_arena *arena,
+                                   Strongroom__AuthState *users)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    SR_SHARED const Strongroom__ErasureState *erasure =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
+    struct sr_protected_keys *keys = sr_protected_keys_new(policy, erasure);
+    sr_remember_guarded_names(arena, users, &keys->ranges);
+    sr_protected_keys_free(keys);
+}
+
 int sr_users_state_install(struct sr_store *store, struct sr_statehash *hash,
                            const Strongroom__AuthState *users, struct sr_err *err)
 {
     SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    sr_control_stamp_users(store, sr_users_state_copy(store, &arena), users);
-    struct sr_system_record *next = pack(&users->base, users->epoch);
+    Strongroom__AuthState *before = sr_users_state_copy(store, &arena);
+    sr_control_stamp_users(store, before, users);
+    remember_guarded_names(store, &arena, before);
+    Strongroom__AuthState after = *users;
+    after.guarded_names = before->guarded_names;
+    after.n_guarded_names = before->n_guarded_names;
+    struct sr_system_record *next = pack(&after.base, users->epoch);
     next->cached[SR_USERS_ENABLED] = (unsigned)users->enabled;
     return sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err);
 }
@@ -136,7 +156,10 @@ int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
 
 bool sr_users_are_too_large(const Strongroom__AuthState *users)
 {
-    return protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX;
+    /* These have their own limit. They must not make the deletion of a user fail. */
+    Strongroom__AuthState counted = *users;
+    counted.n_guarded_names = 0;
+    return protobuf_c_message_get_packed_size(&counted.base) > SR_USERS_BYTES_MAX;
 }
 
 int sr_users_require_authentication(struct sr_store *store, struct sr_statehash *hash,

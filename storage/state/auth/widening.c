@@ -13,12 +13,18 @@
  *
  * A user or role that a pending action names is guarded already. Otherwise a thief could add a link
  * after the review of that action, and its confirmation would complete the chain.
+ *
+ * A name that has been guarded stays so. Otherwise a thief could cut one link, which takes effect
+ * at once, add their own to the rest, and wait until the other administrators repair the outage.
  */
 #include "storage/state/auth/widening.h"
 
 #include <string.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
+#include "base/siphash.h"
+#include "proto/limits.h"
 #include "proto/pending_action.h"
 #include "storage/state/auth/users_command.h"
 
@@ -79,21 +85,60 @@ static bool is_pending(const struct sr_widening_scope *scope, const char *name,
     return false;
 }
 
-static bool is_guarded_role(const struct sr_widening_scope *scope, const char *name)
+enum name_kind { USER_NAME = 'u', ROLE_NAME = 'r' };
+
+/* A collision only makes a change wait, so the hash needs no secret. */
+static uint64_t hash_of(enum name_kind kind, const char *name)
 {
-    const Strongroom__Role *role = find_role(scope, name);
+    const uint8_t key[SR_SIPHASH_KEY_BYTES] = {(uint8_t)kind};
+    return sr_siphash(key, sr_bytes_of(name));
+}
+
+/* Returns the position of the first of the guarded names that is not below @hash. */
+static size_t position_of(const Strongroom__AuthState *users, uint64_t hash)
+{
+    size_t from = 0;
+    size_t until = users->n_guarded_names;
+    while (from < until) {
+        size_t middle = from + (until - from) / 2;
+        if (users->guarded_names[middle] < hash) {
+            from = middle + 1;
+        } else {
+            until = middle;
+        }
+    }
+    return from;
+}
+
+static bool was_guarded(const Strongroom__AuthState *users, enum name_kind kind, const char *name)
+{
+    uint64_t hash = hash_of(kind, name);
+    size_t at = position_of(users, hash);
+    return users->n_guarded_names >= SR_GUARDED_NAMES_MAX ||
+           (at < users->n_guarded_names && users->guarded_names[at] == hash);
+}
+
+/* Whether @role, which may be NULL, permits anything on @keys. */
+static bool reaches(const Strongroom__Role *role, const struct sr_key_ranges *keys)
+{
     for (size_t i = 0; role != NULL && i < role->n_permissions; i++) {
-        if (overlaps(scope->keys, role->permissions[i]->key, role->permissions[i]->range_end)) {
+        if (overlaps(keys, role->permissions[i]->key, role->permissions[i]->range_end)) {
             return true;
         }
     }
     for (size_t i = 0; role != NULL && i < role->n_rules; i++) {
         const Strongroom__V1__Rule *rule = role->rules[i];
-        if (rule->kind == RULE(ERASE) && overlaps(scope->keys, rule->key, rule->range_end)) {
+        if (rule->kind == RULE(ERASE) && overlaps(keys, rule->key, rule->range_end)) {
             return true;
         }
     }
-    return sr_role_is_built_in(name) ||
+    return false;
+}
+
+static bool is_guarded_role(const struct sr_widening_scope *scope, const char *name)
+{
+    return sr_role_is_built_in(name) || reaches(find_role(scope, name), scope->keys) ||
+           was_guarded(scope->users, ROLE_NAME, name) ||
            is_pending(scope, name, sr_access_change_role, "access.roles[");
 }
 
@@ -105,7 +150,49 @@ static bool is_guarded_user(const struct sr_widening_scope *scope, const char *n
             return true;
         }
     }
-    return is_pending(scope, name, sr_access_change_user, "access.users[");
+    return was_guarded(scope->users, USER_NAME, name) ||
+           is_pending(scope, name, sr_access_change_user, "access.users[");
+}
+
+/* The list must have space for SR_GUARDED_NAMES_MAX. */
+static void remember(Strongroom__AuthState *users, enum name_kind kind, const char *name)
+{
+    if (was_guarded(users, kind, name)) {
+        return;
+    }
+    uint64_t hash = hash_of(kind, name);
+    size_t at = position_of(users, hash);
+    uint64_t *list = users->guarded_names;
+    memmove(list + at + 1, list + at, (users->n_guarded_names++ - at) * sizeof(*list));
+    list[at] = hash;
+}
+
+void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *users,
+                               const struct sr_key_ranges *keys)
+{
+    if (keys->count == 0 || users->n_guarded_names >= SR_GUARDED_NAMES_MAX) {
+        return;
+    }
+    uint64_t *list = sr_arena_alloc(arena, SR_GUARDED_NAMES_MAX * sizeof(*list));
+    sr_check(list != NULL);
+    for (size_t i = 0; i < users->n_guarded_names; i++) {
+        list[i] = users->guarded_names[i];
+    }
+    users->guarded_names = list;
+    for (size_t i = 0; i < users->n_roles; i++) {
+        if (reaches(users->roles[i], keys)) {
+            remember(users, ROLE_NAME, users->roles[i]->name);
+        }
+    }
+    for (size_t i = 0; i < users->n_users; i++) {
+        const Strongroom__User *user = users->users[i];
+        for (size_t k = 0; k < user->n_roles; k++) {
+            if (sr_role_is_built_in(user->roles[k]) ||
+                was_guarded(users, ROLE_NAME, user->roles[k])) {
+                remember(users, USER_NAME, user->name);
+            }
+        }
+    }
 }
 
 /* ---- Attribution ---- */

@@ -264,7 +264,7 @@ int sr_control_install_users(struct sr_control_install *install, struct sr_err *
     int status = build(&builder, err);
     sr_control_index_close(&builder.rows);
     SR_TRY(status);
-    if (protobuf_c_message_get_packed_size(&builder.next.base) > SR_USERS_BYTES_MAX) {
+    if (sr_users_are_too_large(&builder.next)) {
         return sr_err_set(err, SR_LIMIT, "the users and roles of all sources exceed %zu bytes",
                           SR_USERS_BYTES_MAX);
     }

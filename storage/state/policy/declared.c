@@ -9,6 +9,7 @@
 #include "storage/state/policy/declared.h"
 
 #include "base/check.h"
+#include "storage/encryption/curves.h"
 #include "storage/policy/declarations.h"
 #include "storage/state/auth/reconcile.h"
 #include "storage/state/auth/users_command.h"
@@ -37,6 +38,8 @@ static void try_changes(struct trial *trial, struct sr_policy_step *step, bool d
 {
     sr_arena_init(&trial->arena, SR_APPLY_UNPACK_BYTES_MAX);
     trial->users = sr_users_state_copy(step->store, &trial->arena);
+    sr_remember_guarded_names(&trial->arena, trial->users,
+                              &sr_access_protected_keys(sr_step_access(step))->ranges);
     sr_access_changes_open(&trial->changes, trial->users, step->policy.access);
     const struct sr_widening_scope scope = {.users = trial->users,
                                             .keys =
@@ -93,6 +96,30 @@ enum sr_policy_order sr_declared_check(struct sr_policy_step *step, bool describ
         return SR_POLICY_WEAKER;
     }
     return trial.changes.count > 0 ? SR_POLICY_DIFFERENT : order;
+}
+
+uint64_t sr_declared_digest(const struct sr_policy_step *step)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf lines = {0};
+    SR_AUTO(sr_access_changes_close) struct sr_access_changes changes;
+    sr_access_changes_open(&changes, sr_access_auth_state(sr_step_access(step)),
+                           step->policy.access);
+    for (size_t i = 0; i < changes.count; i++) {
+        sr_access_change_describe(&changes.list[i], &lines);
+        sr_buf_append_u8(&lines, '\n');
+    }
+    for (unsigned i = 0; i < step->policy.indexes_count; i++) {
+        if (sr_index_named(&step->next, step->policy.indexes[i].name) == NULL) {
+            sr_buf_append_text(&lines, step->policy.indexes[i].name);
+            sr_buf_append_u8(&lines, '\n');
+        }
+    }
+    if (lines.size == 0) {
+        return 0;
+    }
+    uint8_t digest[SR_SHA256_BYTES];
+    sr_check(sr_sha256(sr_buf_bytes(&lines), digest, NULL) == SR_OK);
+    return sr_get_u64(digest);
 }
 
 static int apply_access(struct sr_policy_step *step, const char *requester)

@@ -13,6 +13,8 @@ struct sr_policy_step;
  * state. Sets step->error if they cannot be applied. With @describes, the audit entry gets each
  * change that widens access. */
 enum sr_policy_order sr_declared_check(struct sr_policy_step *step, bool describes);
+/* Returns a digest of the changes that the declarations would make now, or 0 if there are none. */
+uint64_t sr_declared_digest(const struct sr_policy_step *step);
 /* Applies the checked declarations for @requester. Each change gets an audit entry, which clears
  * the description of the step's own. Fails only if the store fails. */
 int sr_declared_apply(struct sr_policy_step *step, const char *requester);

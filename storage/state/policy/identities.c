@@ -21,6 +21,14 @@ sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char 
     return NULL;
 }
 
+bool sr_identities_is_revoked_administrator(const struct sr_policy *policy,
+                                            const Strongroom__V1__PolicyState *state,
+                                            const char *name)
+{
+    return policy != NULL && sr_policy_lists_administrator(policy, name) &&
+           sr_identities_find_revoked(state, name) != NULL;
+}
+
 size_t sr_identities_active_administrators(const struct sr_policy *policy,
                                            const Strongroom__V1__PolicyState *state)
 {

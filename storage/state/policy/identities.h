@@ -11,6 +11,10 @@
 /* Returns the revocation of @name, which @state owns, or NULL. */
 const Strongroom__V1__RevokedIdentity *
 sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char *name);
+/* Whether @name is in cluster.administrators, and is revoked. @policy may be NULL. */
+bool sr_identities_is_revoked_administrator(const struct sr_policy *policy,
+                                            const Strongroom__V1__PolicyState *state,
+                                            const char *name);
 /* Returns how many entries of cluster.administrators are not revoked. */
 size_t sr_identities_active_administrators(const struct sr_policy *policy,
                                            const Strongroom__V1__PolicyState *state);

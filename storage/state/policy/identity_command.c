@@ -5,7 +5,8 @@
  * The cluster cannot determine which of two administrators is the thief, so acting first must not
  * win (decision 0222):
  *
- * 1. A revoked administrator can still revoke the administrator who revoked it.
+ * 1. A revoked administrator can still revoke the administrator who revoked it, until a second
+ *    administrator has revoked it too.
  * 2. While all administrators are revoked, no grace period advances (pending_command.c).
  * 3. The CA ends that state. Once it has revoked the certificate that revoked an administrator,
  *    that administrator can reinstate itself.
@@ -55,19 +56,30 @@ static void copy_list_without(struct sr_policy_step *step, const char *name)
 
 /* ---- Revoking ---- */
 
+static bool has_space_for(const Strongroom__V1__PolicyState *state, const char *administrator)
+{
+    size_t own = 0;
+    for (size_t i = 0; i < state->n_revoked_identities; i++) {
+        own += strcmp(state->revoked_identities[i]->administrator, administrator) == 0;
+    }
+    return own < SR_REVOKED_BY_ONE_MAX && state->n_revoked_identities < SR_REVOKED_IDENTITIES_MAX;
+}
+
 static enum sr_api_error check_revocation(const struct sr_policy_step *step, const char *name)
 {
     const char *caller = step->command->actor;
     const Strongroom__V1__RevokedIdentity *own = sr_identities_find_revoked(&step->next, caller);
     if (own != NULL) {
-        return strcmp(own->administrator, name) == 0 ? SR_API_NONE : SR_API_ADMINISTRATOR_REVOKED;
+        return !own->is_confirmed && strcmp(own->administrator, name) == 0
+                   ? SR_API_NONE
+                   : SR_API_ADMINISTRATOR_REVOKED;
     }
     size_t active = sr_identities_active_administrators(step->current, &step->next);
     if (active == 0 || (active == 1 && strcmp(caller, name) == 0)) {
         return SR_API_LAST_ADMINISTRATOR;
     }
     /* Without the exception, a thief could fill the list to prevent their own revocation. */
-    bool fits = step->next.n_revoked_identities < SR_REVOKED_IDENTITIES_MAX ||
+    bool fits = has_space_for(&step->next, caller) ||
                 sr_policy_lists_administrator(step->current, name) ||
                 sr_identities_find_revoked(&step->next, name) != NULL;
     return fits ? SR_API_NONE : SR_API_TOO_MANY_REVOKED;
@@ -85,14 +97,35 @@ static void cancel_actions_of(struct sr_policy_step *step, const char *name)
     }
 }
 
+/* Two administrators outweigh one, so the revoked one then needs no right to respond. */
+static void confirm_revocation(struct sr_policy_step *step,
+                               const Strongroom__V1__RevokedIdentity *earlier)
+{
+    const char *caller = step->command->actor;
+    if (earlier->is_confirmed || strcmp(earlier->administrator, caller) == 0 ||
+        sr_identities_find_revoked(&step->next, caller) != NULL ||
+        !sr_policy_lists_administrator(step->current, earlier->name)) {
+        return;
+    }
+    step->revoked_identity = *earlier;
+    step->revoked_identity.is_confirmed = true;
+    copy_list_without(step, earlier->name);
+    step->revoked_identities[step->next.n_revoked_identities++] = &step->revoked_identity;
+}
+
 void sr_identity_revoke(struct sr_policy_step *step, const Strongroom__V1__IdentityRequest *request)
 {
     if (!begin(step, "policy.revoke_identity", request)) {
         return;
     }
     step->error = check_revocation(step, request->name);
-    if (step->error != SR_API_NONE ||
-        sr_identities_find_revoked(&step->next, request->name) != NULL) {
+    if (step->error != SR_API_NONE) {
+        return;
+    }
+    const Strongroom__V1__RevokedIdentity *earlier =
+        sr_identities_find_revoked(&step->next, request->name);
+    if (earlier != NULL) {
+        confirm_revocation(step, earlier);
         return;
     }
     Strongroom__V1__RevokedIdentity *revoked = &step->revoked_identity;
@@ -131,9 +164,9 @@ static bool is_same_reinstatement(const Strongroom__V1__PendingAction *a,
 static bool is_overruled_by_ca(const struct sr_policy_step *step,
                                const Strongroom__V1__RevokedIdentity *revoked)
 {
-    return sr_identities_lack_administrator(step->current, &step->next) &&
-           sr_policy_cache_revokes(&step->store->apply_context->policy,
-                                   revoked->administrator_revocation_id);
+    /* This must not wait until all are revoked, because a listed one may have lost its key. */
+    return !revoked->is_confirmed && sr_policy_cache_revokes(&step->store->apply_context->policy,
+                                                             revoked->administrator_revocation_id);
 }
 
 int sr_identity_request_reinstatement(struct sr_policy_step *step,

@@ -10,7 +10,7 @@
 
 struct sr_policy_step;
 
-/* Revokes a name at once. If it is revoked already, nothing changes. */
+/* Revokes a name at once. If another administrator has done so already, this confirms that. */
 void sr_identity_revoke(struct sr_policy_step *step,
                         const Strongroom__V1__IdentityRequest *request);
 /* Requests the end of a revocation. The next state borrows @request. */

@@ -4,6 +4,7 @@
  */
 #include "storage/state/policy/revocations.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -57,6 +58,19 @@ struct sr_revocations_added sr_revocations_add(Strongroom__V1__PolicyState *stat
     return added;
 }
 
+/* A decided purge stays, because it no longer rests on its requester alone. */
+static void cancel_actions_of(struct sr_policy_step *step, uint64_t revocation_id)
+{
+    for (size_t i = step->next.n_pending; i-- > 0;) {
+        const Strongroom__V1__PendingAction *action = step->next.pending[i];
+        if (revocation_id != 0 && action->requester_revocation_id == revocation_id &&
+            !sr_action_is_decided(action)) {
+            sr_audit_detail(sr_step_entry(step), "canceled_action", "%" PRIu64, action->id);
+            sr_pending_remove(&step->pending, action);
+        }
+    }
+}
+
 void sr_revocations_apply(struct sr_policy_step *step, const Strongroom__V1__Revocations *request)
 {
     if (request->n_ids > SR_REVOKED_PER_COMMAND_MAX || step->command->user != NULL) {
@@ -69,5 +83,8 @@ void sr_revocations_apply(struct sr_policy_step *step, const Strongroom__V1__Rev
     struct sr_audit_description *description = sr_step_name_entry(step, "policy.revoke");
     sr_audit_detail(description, "added", "%zu", added.count);
     sr_audit_detail(description, "forgotten", "%zu", added.forgotten);
+    for (size_t i = 0; i < request->n_ids; i++) {
+        cancel_actions_of(step, request->ids[i]);
+    }
     step->store->apply_context->audit.skip_entry = added.count == 0;
 }

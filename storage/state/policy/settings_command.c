@@ -88,6 +88,11 @@ int sr_settings_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAc
     if (!load(step, action->policy->settings, action->policy->n_settings)) {
         return SR_OK;
     }
+    /* Otherwise this would bring back a user that was deleted meanwhile, or prune a new one. */
+    if (sr_declared_digest(step) != action->declared_digest) {
+        step->error = SR_API_DECLARATIONS_STALE;
+        return SR_OK;
+    }
     step->error = sr_policy_check_effects(step->store, step->current, &step->policy);
     if (step->error == SR_API_NONE) {
         (void)sr_declared_check(step, false);
@@ -166,13 +171,15 @@ static bool is_same_policy(const struct sr_policy_step *step,
     bool is_same = sr_policy_unpack(action->policy->settings, action->policy->n_settings, &pending,
                                     &(struct sr_err){0}) == SR_OK &&
                    sr_policy_compare(&pending, &step->policy, NULL, NULL) == SR_POLICY_SAME &&
-                   declare_the_same(&pending, &step->policy);
+                   declare_the_same(&pending, &step->policy) &&
+                   sr_declared_digest(step) == action->declared_digest;
     sr_policy_close(&pending);
     return is_same;
 }
 
 static int request_policy(struct sr_policy_step *step, Strongroom__V1__PendingAction wanted)
 {
+    wanted.declared_digest = sr_declared_digest(step);
     const Strongroom__V1__PendingAction *action = sr_step_add_action(step, wanted);
     if (action == NULL) {
         return SR_OK;

@@ -45,6 +45,7 @@ Strongroom__V1__PendingAction *sr_step_add_action(struct sr_policy_step *step,
                                                   Strongroom__V1__PendingAction wanted)
 {
     wanted.requester = sr_step_requester(step);
+    wanted.requester_revocation_id = step->command->revocation_id;
     wanted.time_ms = step->command->wall_ms;
     wanted.grace_period_ms = step->current->erasure.grace_period_ms;
     Strongroom__V1__PendingAction *action = sr_pending_add(&step->pending, &wanted);

@@ -4,6 +4,7 @@
 import contextlib
 import copy
 import re
+import signal
 
 import pytest
 
@@ -12,6 +13,7 @@ from harness.admin import metric, page
 from harness.audit.cluster import search
 from harness.auth.protected import ACCESS, ProtectedCluster
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.settings import configure
 
 DENIED = "permission denied"
 
@@ -68,7 +70,7 @@ def test_a_grant_waits_and_a_revocation_does_not(cluster):
     cluster.run("officer", f"pending confirm {action}")
     assert cluster.run("rota", "get notes/1") and metric(node, "access_widened_timestamp_seconds") > 0
     entry = search(cluster, "--operation", "auth.user_grant", client="root")[-1]
-    assert entry["actor"] == "officer" and "root" in str(entry["detail"])
+    assert entry["certificate"] == "officer" and "root" in str(entry["detail"])
     cluster.run("officer", "user revoke-role rota care")
     assert DENIED in cluster.error("rota", "get notes/1")
 
@@ -92,6 +94,26 @@ def test_a_thief_cannot_join_a_grant_that_is_being_reviewed(cluster):
     assert "pending" in cluster.run("root", "user grant-role rota research")[0]
     cluster.run("officer", f"pending confirm {action}")
     assert DENIED in cluster.error("rota", "get notes/1")
+
+
+def test_a_thief_cannot_join_what_the_others_will_repair(cluster):
+    emptied = {"users": [{"name": "rota", "roles": ["care"]}], "roles": [{"name": "care"}]}
+    cluster.run("officer", f"pending cancel {cluster.declare('root', access=emptied)['pending']}")
+    for line in ("role delete care", "role add care", "user delete app"):
+        assert "pending" not in cluster.run("root", line)[0]
+    for line in ("user grant-role rota care", "user add app"):
+        assert "pending" in cluster.run("root", line, env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0], line
+    assert "pending" not in cluster.run("root", "user add unrelated", env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]
+
+
+@pytest.mark.parametrize("change", ["user delete app", "user add later --no-password"])
+def test_a_waiting_policy_does_only_what_was_requested(cluster, change):
+    sections = {"access": {**ACCESS, "prune": True}, "indexes": [{"name": "nhs", "keys": "notes/", "field": "nhs"}]}
+    action = cluster.declare("root", **sections)["pending"]
+    cluster.run("officer", change)
+    assert "apply it again" in cluster.error("officer", f"pending confirm {action}")
+    again = cluster.declare("root", **sections)["pending"]
+    assert again != action and cluster.run("officer", f"pending confirm {again}")
 
 
 def test_a_password_waits_and_can_be_cleared_at_once(cluster):
@@ -169,6 +191,32 @@ def test_an_alarm_does_not_keep_a_thief_from_being_revoked(cluster):
     # The revocation closes officer's connections in the background, so a call can fail.
     wait_for(lambda: cluster.strongroom(*"identity revoke root --reason stolen".split(), client="officer", check=False)
              and metric(node, "administrators_revoked") == 2, "the revocation of the thief")
+
+
+def test_two_administrators_end_the_right_of_a_revoked_one(cluster):
+    for name in ("officer", "deputy"):
+        cluster.run(name, "identity revoke root")
+    cluster.error("root", "identity revoke officer")
+    assert metric(cluster.nodes[0], "administrators_revoked") == 1
+
+
+def test_the_ca_overrules_a_thief_while_a_third_administrator_is_absent(cluster):
+    cluster.run("root", "user grant-role rota care")
+    cluster.run("root", "identity revoke officer")
+    cluster.pki.make("revoke", cluster.pki.path("root.crt"))
+    configure(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
+    cluster.nodes[0].process.send_signal(signal.SIGHUP)
+    wait_for(lambda: cluster.strongroom("identity", "reinstate", "officer", client="officer", check=False).returncode == 0,
+             "the cluster to record the CA's revocation")
+    assert cluster.run("officer", "pending list") == []
+
+
+def test_the_erasure_of_a_revoked_administrator_is_canceled_when_it_is_due(cluster):
+    cluster.apply_policy({"erasure.grace_period": "10s"})
+    cluster.run("root", "erase person/1/ --reason theft --yes --wait 0")
+    cluster.run("officer", "identity revoke root")
+    wait_for(lambda: cluster.run("officer", "pending list") == [], "the grace period")
+    assert cluster.run("app", "get person/1/notes")
 
 
 def test_compaction_needs_its_role(cluster):

@@ -76,13 +76,14 @@ static void nothing_comes_due_while_all_administrators_are_revoked(void **state)
 
 static void a_full_list_does_not_protect_an_administrator(void **state)
 {
-    for (int i = 0; i < SR_REVOKED_IDENTITIES_MAX; i++) {
+    for (int i = 0; i < SR_REVOKED_BY_ONE_MAX; i++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "%d", i);
         applied(*state, revocation("ada", name));
     }
     rejected(*state, revocation("ada", "app"), SR_API_TOO_MANY_REVOKED);
     rejected(*state, revocation("ada", ""), SR_API_IDENTITY_INVALID);
+    applied(*state, revocation("bob", "app"));
     applied(*state, revocation("bob", "ada"));
 }
 
