@@ -96,13 +96,13 @@ static int check_has_records(struct sr_policy_step *step, struct sr_bytes prefix
 }
 
 /* The cancellation gets an audit entry of its own. */
-static int cancel_erasure(struct sr_policy_step *step, const Strongroom__V1__LegalHold *hold,
+static int cancel_erasure(struct sr_policy_step *step, const Strongroom__V1__HoldRequest *request,
                           Strongroom__Command part)
 {
     Strongroom__ErasureErase cancel = STRONGROOM__ERASURE_ERASE__INIT;
-    cancel.subject = hold->subject;
-    cancel.reason = hold->reason;
-    cancel.requester = hold->requester;
+    cancel.subject = request->subject;
+    cancel.reason = request->reason;
+    cancel.requester = sr_step_requester(step);
     cancel.random = (ProtobufCBinaryData){SR_KEY_BYTES, part.policy->random.data};
     Strongroom__ErasureChange erasure = SR_ERASURE_CHANGE(CANCEL, cancel, &cancel);
     part.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
@@ -114,17 +114,6 @@ static int cancel_erasure(struct sr_policy_step *step, const Strongroom__V1__Leg
         sr_audit_before(step->store);
     }
     return SR_OK;
-}
-
-/* A takeover can leave more holds than the limit. Placing one again must still cancel its release.
- */
-static bool has_space(const struct sr_hold_set *holds, const Strongroom__V1__LegalHold *hold)
-{
-    const Strongroom__V1__LegalHold *earlier =
-        sr_hold_set_get(holds, sr_bytes_from(hold->subject), hold->case_name);
-    size_t freed = earlier != NULL ? sr_hold_cost(earlier) : 0;
-    return sr_hold_cost(hold) <= freed ||
-           sr_hold_set_summary(holds).cost - freed + sr_hold_cost(hold) <= SR_HOLDS_BYTES_MAX;
 }
 
 static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest *request)
@@ -139,7 +128,13 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
     struct sr_bytes subject = sr_bytes_from(hold->subject);
     const Strongroom__V1__LegalHold *earlier =
         sr_hold_set_get(step->retention.holds, subject, hold->case_name);
-    hold->time_ms = earlier != NULL ? earlier->time_ms : command->wall_ms;
+    hold->time_ms = command->wall_ms;
+    if (earlier != NULL) {
+        /* Otherwise one person could rewrite who placed the hold and why, under its first date. */
+        hold->time_ms = earlier->time_ms;
+        hold->requester = earlier->requester;
+        hold->reason = earlier->reason;
+    }
     hold->erased_epoch = sr_subject_info_of(step->store->subjects, subject).erased;
     step->error = check_names(request);
     if (step->error == SR_API_NONE) {
@@ -151,12 +146,15 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
     if (step->error != SR_API_NONE) {
         return SR_OK;
     }
-    if (!has_space(step->retention.holds, hold)) {
+    /* A takeover can leave more holds than the limit. Placing one again must still cancel its
+     * release. */
+    if (earlier == NULL &&
+        sr_hold_set_summary(step->retention.holds).cost + sr_hold_cost(hold) > SR_HOLDS_BYTES_MAX) {
         step->error = SR_API_TOO_MANY_HOLDS;
     } else {
         sr_retention_hold(&step->retention, &step->next, *hold, step->change->compact_revision);
         if (sr_view_find_hidden(step->change->view, subject) != NULL) {
-            SR_TRY(cancel_erasure(step, hold, *command));
+            SR_TRY(cancel_erasure(step, request, *command));
         }
     }
     struct sr_change change = *step->change;

@@ -84,6 +84,9 @@ def test_closing_one_case_leaves_the_hold_of_another(office):
     office.text("bea", "hold place person/a-1/ --case lawsuit --reason letter")
     assert [hold["case"] for hold in office.rows("ann", "hold list")] == ["inquest", "lawsuit"]
     assert [hold["reason"] for hold in office.rows("ann", "hold list --case inquest")] == ["order"]
+    placed = office.rows("ann", "hold list")
+    office.text("root", "hold place person/a-1/ --case inquest --reason obsolete")
+    assert office.rows("ann", "hold list") == placed
     office.release("person/a-1/", "lawsuit")
     assert "legal hold" in office.error("ann", "erase person/a-1/ --reason request --yes")
     assert office.rows("portal", "erase status person/a-1/")[0]["held"]
