@@ -60,7 +60,9 @@ static void print_release(json_t *object, const Strongroom__V1__HoldRequest *rel
     }
 }
 
-static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *discard)
+/* A new hold cancels a discard, so its requester has consented to all @hold_count holds. */
+static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *discard,
+                          uint64_t hold_count)
 {
     json_object_set_new(object, "cluster", sr_json_id(discard->cluster_id));
     json_object_set_new(object, "revision", json_integer(discard->revision));
@@ -68,6 +70,14 @@ static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *
                   "- what only the backups of cluster %016" PRIx64 " have, up to revision %" PRId64
                   "\n",
                   discard->cluster_id, discard->revision);
+    json_object_set_new(object, "holds", json_integer((json_int_t)hold_count));
+    if (hold_count > 0) {
+        output_result(NULL,
+                      "- including any records there that are under a legal hold (holds: %" PRIu64
+                      "); `strongroom backup discard %016" PRIx64
+                      "` lists these losses, and changes nothing without --accept\n",
+                      hold_count, discard->cluster_id);
+    }
 }
 
 static void print_merge(json_t *object, const Strongroom__V1__PendingMerge *merge)
@@ -134,7 +144,7 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
             NULL, "+ its password, and all of its certificates that cluster.public_keys allows\n");
         break;
     case SR_ACTION_KIND(DISCARD):
-        print_discard(object, action->discard);
+        print_discard(object, action->discard, state->hold_count);
         break;
     case SR_ACTION_KIND(MERGE):
         print_merge(object, action->merge);

@@ -192,6 +192,10 @@ def test_a_new_hold_cancels_a_pending_discard(site):
     with node.channel() as channel, pytest.raises(grpc.RpcError, match="the legal holds have changed"):
         channel.unary_unary("/strongroom.v1.Backup/Discard")(b"\x09" + int(old, 16).to_bytes(8, "little"))  # no hold_digest
 
+    digest = digest_of(cluster.strongroom("backup", "discard", old, check=False), "has a legal hold")
+    run(cluster, f"backup discard {old} --accept {digest}")
+    assert "under a legal hold (holds: 1)" in cluster.strongroom("pending", "list").stdout
+
 
 def copy_disk(site):
     """Returns a recovery source with the node's present state. The node then runs on."""
