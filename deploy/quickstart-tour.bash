@@ -110,7 +110,7 @@ tour_encryption() {
 tour_audit() {
     step "Search the audit log for reads and denied reads of the record."
     check 0 'user=nurse outcome=admitted.*user=billing outcome=PERMISSION_DENIED.*user=root outcome=PERMISSION_DENIED' \
-        "strongroom audit search --key person/4711/allergy --operation range | cut -d' ' -f2,4,5,9"
+        "strongroom audit search --key person/4711/allergy --reads | grep user= | cut -d' ' -f2,4,5,9"
 }
 
 tour_erasure() {

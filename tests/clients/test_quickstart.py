@@ -26,7 +26,9 @@ def test_up_runs_the_whole_product(location):
     assert sorted(member["zone"] for member in status["members"]) == ["a", "b", "c"]
     assert status["backup"]["targets"][0]["last_test_success_ms"]
 
-    commands = printed.split("Use it:\n")[1].split("\n\n")[0] + """
+    as_administrator = re.search("Act as an administrator: +(.*)", printed)[1]
+    commands = printed.split("Use it:\n")[1].split("\n\n")[0] + f"""
+        {as_administrator}
         strongroom auth status; strongroom erase status; strongroom audit search --prefix person/ --operation range"""
     printed = run("bash", "-ec", commands, env={"STRONGROOM_USER": "of-another-cluster"}).stdout
     for part in ("penicillin", "authentication is on", "person/*/", "read person/4711/allergies"):

@@ -197,7 +197,7 @@ def test_users(site):
     node, commands = site.nodes[1], commands_in("users")
     typed = {"STRONGROOM_NEW_PASSWORD": "A rather long 1", "STRONGROOM_PASSWORD": "A rather long 1"}
     assert "required: true" in (node.root / POLICY[1:]).read_text()
-    commands.remove("strongroom user add root")
+    commands = commands[commands.index("strongroom user add root") + 1:]
     on = commands.index("strongroom auth enable") + 1
     disable, without_password, _spiffe_user, unlock, certify, _role_get = commands[on:]
     enter("\n".join(commands[:on]), node, **typed)
@@ -205,8 +205,10 @@ def test_users(site):
     assert "denied" in enter("! strongroom get ada --user billing", node, **typed)
     enter(unlock.replace("NAME", "billing"), node)
     enter(f"strongroom user delete billing; {without_password}", node)
+    # The policy binds the name root to its key, so the CA alone cannot act as root.
     site.operator.run(f"mkdir DIR; cp records/operator/ca.* DIR; {certify}\n"
-                      "strongroom user passwd root --cert DIR/root.crt --key DIR/root.key", **CLIENT, **typed)
+                      "! strongroom user passwd root --cert DIR/root.crt --key DIR/root.key", **CLIENT, **typed)
+    enter("strongroom user passwd root", node, **typed)
     enter(f"! {disable}", node, **typed)
 
 
@@ -236,6 +238,8 @@ def test_audit(site):
 
 def test_erasure(site):
     node = site.nodes[0]
+    enter("strongroom role add persons; strongroom role grant-permission persons readwrite person/ --prefix\n"
+          "strongroom user grant-role root persons", node)
     configure(site, "erasure", "{subjects: ['person/*/']}")
     enter("strongroom put person/1/notes gout; strongroom backup create", node)
     follow("erasure", node, SUBJECT="person/1/", REASON="requested")

@@ -77,9 +77,9 @@ def check_alerts(metrics):
     assert len({name for name, _ in used}) > 5
     for name, labels in used:
         samples = re.findall(rf"^{name}(?:\{{(.*)\}})? ", metrics, re.MULTILINE)
-        # These nodes have no standby and no identity near its share, so those metrics have no sample.
-        is_declared = (name in ("strongroom_standby_lag_seconds", "strongroom_share_used_ratio") and
-                       f"# TYPE {name} " in metrics)
+        # These nodes have no standby and no identity near a limit, so those metrics have no sample.
+        is_declared = (name in ("strongroom_standby_lag_seconds", "strongroom_share_used_ratio",
+                                "strongroom_subjects_read_ratio") and f"# TYPE {name} " in metrics)
         assert samples or is_declared, f"no metric {name}"
         for label, how, values in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', labels):
             for value in values.split("|") if how == "=~" else [values]:

@@ -15,6 +15,7 @@ import grpc
 import pytest
 
 from harness import messages as m
+from harness.auth.users import grant_all_keys
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.encryption import lmdb_file
 from harness.runner.soak import SOAK
@@ -75,6 +76,7 @@ class Victim:
         run("role", "add", "app")
         run("role", "grant-permission", "app", "read", "open/", "--prefix")
         run("user", "grant-role", "app", "app")
+        grant_all_keys(self.cluster, "root", client="root")
         run("auth", "enable")
         self.write(2)
         self.old_revision = self.cluster.revision()

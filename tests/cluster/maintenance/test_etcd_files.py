@@ -149,7 +149,8 @@ def test_an_export_keeps_its_revision_and_an_import_its_authentication(one_node,
     one_node.strongroom("erase", "person/1/", "--reason", "request", "--yes")
     revision = node.status().header.revision
     add_users(one_node.etcdctl)
-    for words in ("role add export", "role grant-permission export read person/ --prefix", "user grant-role root export", "auth enable"):
+    for words in ("role add export", "user grant-role root export", "role add people", "role grant-permission people read person/ --prefix",
+                  "user grant-role root people", "auth enable"):
         one_node.etcdctl(*words.split())
     one_node.etcdctl(*root, "snapshot", "save", tmp_path / "snapshot")
 
