@@ -20,6 +20,7 @@
 #include "proto/command.h"
 #include "proto/file_names.h"
 #include "proto/message.h"
+#include "proto/subject.h"
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_pages.h"
 #include "storage/mvcc/history/retention.h"
@@ -174,7 +175,7 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
                                      uint32_t end)
 {
     static char reason[] = "the grace period has expired";
-    static char held[] = "the subject is under a legal hold";
+    static char held[] = SR_CANCELED_BY_HOLD;
     static char revoked[] = "the administrator who requested it is revoked";
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(node->store);

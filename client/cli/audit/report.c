@@ -114,17 +114,25 @@ static int build_sections(struct report *report, json_t *document)
                                                : EXIT_DONE;
 }
 
-/* Without --since and --until, the period is that of the audit log. */
+/* The stated period begins no earlier than the audit log, unless it also ends before that. */
+static uint64_t period_start_ms(const struct report *report)
+{
+    const struct audit_query *query = &report->query;
+    uint64_t first_ms = report->coverage.first_ms;
+    bool ends_earlier = query->until_ms != 0 && query->until_ms < first_ms;
+    return ends_earlier || query->since_ms > first_ms ? query->since_ms : first_ms;
+}
+
 static json_t *begin_document(const struct report *report, const char *author)
 {
     const Members *members = report->members;
     const struct audit_query *query = &report->query;
-    return json_pack(
-        "{so so so so so ss}", "cluster",
-        sr_json_id(members->header != NULL ? members->header->cluster_id : 0), "version",
-        report_json_text(members->version), "time", report_json_time(report->now_ms), "since",
-        report_json_time(query->since_ms != 0 ? query->since_ms : report->coverage.first_ms),
-        "until", report_json_time(query->until_ms), "signed_by", author);
+    return json_pack("{so so so so so ss}", "cluster",
+                     sr_json_id(members->header != NULL ? members->header->cluster_id : 0),
+                     "version", report_json_text(members->version), "time",
+                     report_json_time(report->now_ms), "since",
+                     report_json_time(period_start_ms(report)), "until",
+                     report_json_time(query->until_ms), "signed_by", author);
 }
 
 static ssize_t append_output(void *out, const char *data, size_t size)
@@ -180,8 +188,7 @@ static int print_report(struct command_context *ctx, struct report *report)
 static int run_report(struct command_context *ctx)
 {
     SR_AUTO(report_close)
-    struct report report = {.now_ms = sr_clock_wall_ms(),
-                            .log.scans_all = option_is_set(ctx, "--full-scan"),
+    struct report report = {.log.scans_all = option_is_set(ctx, "--full-scan"),
                             .key_service = option_text(ctx, "--key-service", NULL)};
     if (option_is_set(ctx, "--html")) {
         output_choose("html");
@@ -192,6 +199,7 @@ static int run_report(struct command_context *ctx)
     if (audit_query_parse(ctx, &report.query) != EXIT_DONE) {
         return EXIT_USAGE;
     }
+    report.now_ms = sr_clock_wall_ms(); /* after parsing, so that no age is in the future */
     report.remote = command_remote(ctx);
     report.members = members_fetch(report.remote, &ctx->err);
     return report.members == NULL ? sr_remote_fail(report.remote, &ctx->err)

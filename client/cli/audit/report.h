@@ -60,6 +60,42 @@ struct report_entries {
     json_t *subjects; /* likewise: the first key or prefix of each entry */
 };
 
+/* The parts of the policy on which a section's claim about the past depends. */
+enum report_setting {
+    REPORT_SETTING_PROTECTION,
+    REPORT_SETTING_RETENTION,
+    REPORT_SETTING_REVIEW, /* the administrators, their keys, and the grace period */
+    REPORT_SETTING_COUNT
+};
+
+/* The changes of one such part, from the start of the period until now. */
+struct report_changes {
+    uint64_t last_ms;     /* 0: there is none */
+    json_t *actors;       /* a set of names */
+    json_t *weakenings;   /* likewise: "PATH: OLD -> NEW", only within the period */
+    bool follows_removal; /* one is later than an erasure or a purge of the period */
+};
+
+/* What spans several audit entries. The report owns the JSON objects. */
+struct report_history {
+    struct report_changes changes[REPORT_SETTING_COUNT];
+    /* Its keys are the subjects whose last request for erasure a hold has canceled, at any time. */
+    json_t *canceled_by_holds;
+
+    /* Sets of names, about the period. */
+    json_t *earlier_emergencies; /* open at its start; see report_name_emergency */
+    json_t *canceled;            /* subjects whose erasure was canceled */
+    json_t *empty_erasures;      /* erased subjects that are not known to have had a record */
+    json_t *unmarked_purges;     /* purged keys without retained_until */
+
+    /* Used only while the log is read. */
+    json_t *requesters;       /* a set of names for each hidden subject */
+    json_t *confirmers;       /* a set of names for the ID of each decided purge */
+    json_t *open_emergencies; /* a count for each name */
+    uint64_t cancellation_number, cancellation_ms; /* of the last entry erasure.cancel */
+    bool has_removal;                              /* within the period */
+};
+
 struct report {
     struct sr_remote *remote;
     struct audit_query query; /* the time and record from the options */
@@ -74,6 +110,7 @@ struct report {
     struct sr_err log_err;
     struct audit_coverage coverage;
     struct report_entries found[REPORT_TOPIC_COUNT];
+    struct report_history history;
     const Strongroom__V1__PolicyState *policy_state;
     struct sr_policy policy;
     struct sr_err policy_err;
@@ -137,6 +174,36 @@ json_t *report_new_names(struct report *report);
 void report_add_name(json_t *names, struct sr_bytes name);
 /* "ann, bob, and 12 more", or "none". */
 const char *report_names(struct report *report, json_t *names);
+
+/* ---- report_entry.c ---- */
+
+/* @operations is a list, as for audit_operations_match. */
+bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
+/* Whether the detail of @entry has the field @name. */
+bool report_entry_has(const struct sr_audit_entry *entry, const char *name);
+/* Whether @entry carries out an erasure or a purge, and does not only request or cancel one. */
+bool report_entry_removes_records(const struct sr_audit_entry *entry);
+/* Adds the requester of a pending action, and the caller as proto/author.h names it. */
+void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names);
+/* Returns the first key or prefix of @entry, borrowed. It is empty if there is none. */
+struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry);
+
+/* ---- report_history.c ---- */
+
+#define REPORT_HISTORY_OPERATIONS "policy,pending,erasure"
+
+void report_reset_history(struct report *report);
+/* Updates report->history with the next entry of the log. */
+void report_follow_entry(struct report *report, const struct sr_audit_entry *entry);
+/* Adds the identities that requested or decided the removal which @entry carries out, if any. Call
+ * it before report_follow_entry, which forgets them. */
+void report_add_earlier_actors(const struct report *report, const struct sr_audit_entry *entry,
+                               json_t *names);
+/* Concludes with the changes of @setting, if it has any. @what names it, in the plural. */
+void report_summarize_changes(struct report *report, enum report_setting setting, const char *what);
+/* Writes "SUBJECT by ADMINISTRATOR" to the empty @out, and returns its bytes. */
+struct sr_bytes report_name_emergency(struct sr_bytes administrator, struct sr_bytes subject,
+                                      struct sr_buf *out);
 
 /* ---- report_entries.c ---- */
 

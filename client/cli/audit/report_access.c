@@ -99,6 +99,24 @@ static void list_pending(struct report *report)
                    "Pending actions take effect without a review when they are due.");
 }
 
+/* Apply marks a grant as widening only if its keys are protected at that time. */
+static void check_protection(struct report *report)
+{
+    const struct report_changes *changes = &report->history.changes[REPORT_SETTING_PROTECTION];
+    if (changes->last_ms == 0) {
+        return;
+    }
+    report_summarize_changes(report, REPORT_SETTING_PROTECTION, "The protected prefixes");
+    report_conclude(report, "Grants on keys that were not protected at the time are not counted.");
+    if (json_object_size(changes->weakenings) > 0) {
+        report_not_verifiable(
+            report, "Review the changes of access below, and the current readers of those keys.",
+            "Protection was removed in the period (%s). A grant on those keys then needed no "
+            "review.",
+            report_names(report, changes->weakenings));
+    }
+}
+
 void report_grants(struct report *report)
 {
     report_summarize_entries(report, REPORT_TOPIC_WIDENINGS, "widened grant");
@@ -109,21 +127,47 @@ void report_grants(struct report *report)
         report_prove(report, "The verified audit log was searched for changes that widened access "
                              "to protected keys. Each names the identity that carried it out, and "
                              "its requester if it was pending.");
+        check_protection(report);
     }
     report_add_audit_entries(report, REPORT_TOPIC_WIDENINGS);
     report_add_audit_entries(report, REPORT_TOPIC_ACCESS);
 }
 
-void report_emergencies(struct report *report)
+/* The audit log shows the earlier accesses that have ended, and the policy state has the others. */
+static void summarize_emergencies(struct report *report)
 {
     const struct report_entries *found = &report->found[REPORT_TOPIC_EMERGENCIES];
-    report_summarize_entries(report, REPORT_TOPIC_EMERGENCIES, "use");
+    const Strongroom__V1__PolicyState *state = report->policy_state;
+    json_t *earlier = report->history.earlier_emergencies;
+    for (size_t i = 0; state != NULL && i < state->n_emergencies; i++) {
+        const Strongroom__V1__EmergencyAccess *emergency = state->emergencies[i];
+        if (emergency->opened_ms < report->query.since_ms &&
+            emergency->until_ms >= report->query.since_ms) {
+            SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+            report_add_name(earlier,
+                            report_name_emergency(sr_bytes_of(emergency->administrator),
+                                                  sr_bytes_from(emergency->subject), &name));
+        }
+    }
+    bool has_earlier = json_object_size(earlier) > 0;
+    if (has_earlier) {
+        report_conclude(report, "Opened before the period, and still open in it: %s.",
+                        report_names(report, earlier));
+        report_note(report,
+                    "For the reasons of the earlier accesses, begin the period a day earlier.");
+    }
+    report_summarize_entries(report, REPORT_TOPIC_EMERGENCIES, has_earlier ? "other use" : "use");
+    if (found->effective_count > 0) {
+        report_conclude(report, "Subjects: %s.", report_names(report, found->subjects));
+    }
+}
+
+void report_emergencies(struct report *report)
+{
     if (report_check_audit_coverage(report)) {
         report_prove(report, "The verified audit log was searched. Emergency access cannot be "
                              "opened without an entry in it.");
-    }
-    if (report->log_err.status == SR_OK && found->effective_count > 0) {
-        report_conclude(report, "Subjects: %s.", report_names(report, found->subjects));
+        summarize_emergencies(report);
     }
     report_add_audit_entries(report, REPORT_TOPIC_EMERGENCIES);
     if (!report_check_request(report, &report->policy_err)) {

@@ -3,9 +3,11 @@
  * Builds the report sections on the audit log itself, on the access to a record, and on logins.
  */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/rfc3339.h"
 #include "client/cli/audit/report.h"
+#include "proto/subject.h"
 
 static void check_moved(struct report *report)
 {
@@ -76,12 +78,30 @@ void report_audit_log(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_AUDIT_POLICY);
 }
 
+/* Whether @key, which is not empty, ends with a slash, or is a subject without its last slash. */
+static bool looks_like_prefix(const struct sr_policy *policy, const char *key)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf prefix = {0};
+    sr_buf_append_text(&prefix, key);
+    sr_buf_append_u8(&prefix, '/');
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        if (sr_subject_size(policy->erasure.subjects[i], sr_buf_bytes(&prefix)) == prefix.size) {
+            return true;
+        }
+    }
+    return key[strlen(key) - 1] == '/';
+}
+
 void report_record_access(struct report *report)
 {
     const char *key = report->query.key;
     (void)report_check_audit_coverage(report);
     (void)report_check_gap(report, AUDIT_GAP_READS, REPORT_NOT_MET);
     (void)report_check_gap(report, AUDIT_GAP_WATCHERS, REPORT_NOT_VERIFIABLE);
+    if (!report->query.is_prefix && looks_like_prefix(&report->policy, key)) {
+        report_not_verifiable(report, "Use --prefix instead of --record.",
+                              "The records below %s were not searched.", key);
+    }
     if (report->result == REPORT_NOTE) {
         report_prove(report,
                      "Reads and writes of %s are recorded. Watchers from before the period "
@@ -92,7 +112,8 @@ void report_record_access(struct report *report)
     (void)report_check_gap(report, AUDIT_GAP_TRUNCATED, REPORT_NOTE);
     const struct report_entries *calls = &report->found[REPORT_TOPIC_RECORD];
     if (report->log_err.status == SR_OK) {
-        report_conclude(report, "%s:", key);
+        report_conclude(report, "%s %s:", report->query.is_prefix ? "The prefix" : "Only the key",
+                        key);
         report_summarize_entries(report, REPORT_TOPIC_RECORD, "successful call");
         report_conclude(report, "Rejected calls: %" PRIu64 ".", calls->rejected_count);
     }

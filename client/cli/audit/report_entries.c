@@ -9,39 +9,9 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "client/cli/audit/detail.h"
 #include "client/cli/audit/report.h"
-#include "proto/author.h"
-#include "storage/audit/key_list.h"
 
 #define READ_ATTEMPTS 5
-
-static bool has_detail(const struct sr_audit_entry *entry, const char *name)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    return audit_detail_find(entry->fields[SR_AUDIT_DETAIL], name, &value);
-}
-
-/* Whether @entry carries out an erasure or a purge, and does not only request or cancel one. */
-static bool removes_records(const struct sr_audit_entry *entry)
-{
-    struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
-    if (audit_operations_match("erasure.erase", operation)) {
-        return !has_detail(entry, "grace_period_ms");
-    }
-    if (audit_operations_match("erasure", operation)) {
-        return audit_operations_match("erasure.confirm,erasure.destroy", operation);
-    }
-    struct sr_reader keys =
-        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
-    struct sr_audit_key key;
-    while (sr_audit_keys_next(&keys, &key)) {
-        if (key.use == SR_AUDIT_DELETE) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* Whether @entry reads or writes its keys, unlike a grant or a hold, which only names them. */
 static bool uses_records(const struct sr_audit_entry *entry)
@@ -73,7 +43,7 @@ static const struct {
                                     .query = {.operation = "backup.rotate_secret"}},
     [REPORT_TOPIC_ERASURES] = {.title = "Erasures",
                                .query = {.operation = "erasure"},
-                               .is_effective = removes_records},
+                               .is_effective = report_entry_removes_records},
     [REPORT_TOPIC_ACCESS] =
         {.title = "Changes of access, and copies of all records",
          .query = {.operation =
@@ -92,7 +62,7 @@ static const struct {
         {.title = "Erasures and purges before the end of the retention, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retained_until",
-         .is_effective = removes_records},
+         .is_effective = report_entry_removes_records},
 };
 
 static struct audit_query query_of(const struct report *report, enum report_topic topic)
@@ -101,35 +71,6 @@ static struct audit_query query_of(const struct report *report, enum report_topi
     query.since_ms = report->query.since_ms;
     query.until_ms = report->query.until_ms;
     return query;
-}
-
-/* Adds the requester of a pending action, and the caller as proto/author.h names it. An
- * administrator needs no user, and an action that is due has no caller. */
-static void add_actors(json_t *names, const struct sr_audit_entry *entry)
-{
-    struct sr_bytes user = entry->fields[SR_AUDIT_USER];
-    struct sr_bytes certificate = entry->fields[SR_AUDIT_ACTOR];
-    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
-    if (audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "requester", &name) && name.size > 0) {
-        report_add_name(names, sr_buf_bytes(&name));
-    }
-    sr_buf_clear(&name);
-    sr_buf_append(&name, user.data, user.size);
-    if (certificate.size > 0 && !sr_bytes_equal(user, certificate)) {
-        sr_buf_append_text(&name, user.size > 0 ? SR_AUTHOR_VIA : "");
-        sr_buf_append(&name, certificate.data, certificate.size);
-    }
-    report_add_name(names, name.size > 0 ? sr_buf_bytes(&name) : sr_bytes_of("the cluster"));
-}
-
-static void add_subject(json_t *names, const struct sr_audit_entry *entry)
-{
-    struct sr_reader keys =
-        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
-    struct sr_audit_key key;
-    if (sr_audit_keys_next(&keys, &key)) {
-        report_add_name(names, key.begin);
-    }
 }
 
 static void add_entry(struct report *report, enum report_topic topic,
@@ -148,8 +89,9 @@ static void add_entry(struct report *report, enum report_topic topic,
         (topics[topic].is_effective == NULL || topics[topic].is_effective(entry))) {
         found->effective_count++;
         found->last_ms = entry->time_ms;
-        add_actors(found->actors, entry);
-        add_subject(found->subjects, entry);
+        report_add_earlier_actors(report, entry, found->actors);
+        report_entry_add_actors(entry, found->actors);
+        report_add_name(found->subjects, report_entry_subject(entry));
     }
 }
 
@@ -159,10 +101,11 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
     for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
         struct audit_query query = query_of(report, topic);
         if ((query.key != NULL || query.operation != NULL) && audit_query_matches(&query, entry) &&
-            (topics[topic].detail == NULL || has_detail(entry, topics[topic].detail))) {
+            (topics[topic].detail == NULL || report_entry_has(entry, topics[topic].detail))) {
             add_entry(report, topic, entry);
         }
     }
+    report_follow_entry(report, entry);
 }
 
 /* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */
@@ -181,6 +124,8 @@ static int read_log(struct report *report)
             audit_log_select(&report->log, &query);
         }
     }
+    report_reset_history(report);
+    audit_log_select(&report->log, &(struct audit_query){.operation = REPORT_HISTORY_OPERATIONS});
     SR_TRY(audit_log_add_members(&report->log, report->remote, &report->log_err));
     return audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
                             classify_entry, report, &report->log_err);
@@ -220,6 +165,28 @@ bool report_check_gap(struct report *report, enum audit_gap gap, enum report_res
     return true;
 }
 
+/* The log has no gap before the cluster existed or in the future, but no evidence either. */
+static void check_period(struct report *report)
+{
+    const struct audit_query *query = &report->query;
+    uint64_t first_ms = report->coverage.first_ms;
+    if (query->since_ms > report->now_ms || query->until_ms > report->now_ms) {
+        report_not_verifiable(report,
+                              "Choose a period that has begun, and omit --until to end it now.",
+                              "The period has not ended: the audit log shows nothing after %s.",
+                              report_date(report, report->now_ms));
+    }
+    if (query->until_ms != 0 && query->until_ms < first_ms) {
+        report_not_verifiable(report, "Account for that time with other records.",
+                              "The period ends before the members' audit log begins, on %s.",
+                              report_date(report, first_ms));
+    } else if (query->since_ms != 0 && query->since_ms < first_ms) {
+        report_note(report,
+                    "This covers only the time since %s, when the members' audit log begins.",
+                    report_date(report, first_ms));
+    }
+}
+
 bool report_check_audit_coverage(struct report *report)
 {
     const struct sr_err *err = &report->log_err;
@@ -241,6 +208,8 @@ bool report_check_audit_coverage(struct report *report)
             report,
             "Run the report with the role audit, on a cluster that has an audit log and a quorum.",
             "The audit log could not be read: %s", err->text);
+    } else {
+        check_period(report);
     }
     return err->status == SR_OK;
 }

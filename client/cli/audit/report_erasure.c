@@ -95,21 +95,86 @@ static void list_residues(struct report *report)
     }
 }
 
-static void add_hold(void *rows, const Strongroom__V1__LegalHold *hold)
+struct hold_listing {
+    json_t *rows;
+    json_t *unheld; /* of history.canceled_by_holds, those that no hold so far covers */
+    json_t *held;   /* a set of names: the others */
+};
+
+static void move_held(struct hold_listing *listing, const Strongroom__V1__LegalHold *hold)
 {
-    report_add_row(rows, "{so sb so so so so}", "subject",
+    struct sr_bytes prefix = sr_bytes_from(hold->subject);
+    void *at = json_object_iter(listing->unheld);
+    while (at != NULL) {
+        const char *subject = json_object_iter_key(at);
+        size_t size = json_object_iter_key_len(at);
+        at = json_object_iter_next(listing->unheld, at);
+        if (size >= prefix.size &&
+            sr_bytes_equal(prefix, (struct sr_bytes){(const uint8_t *)subject, prefix.size})) {
+            report_add_name(listing->held, (struct sr_bytes){(const uint8_t *)subject, size});
+            json_object_deln(listing->unheld, subject, size);
+        }
+    }
+}
+
+static void add_hold(void *arg, const Strongroom__V1__LegalHold *hold)
+{
+    struct hold_listing *listing = arg;
+    move_held(listing, hold);
+    report_add_row(listing->rows, "{so sb so so so so}", "subject",
                    report_json_bytes(hold->subject.data, hold->subject.len), "is_prefix",
                    hold->is_prefix, "case", report_json_text(hold->case_name), "since",
                    report_json_time(hold->time_ms), "requester", report_json_text(hold->requester),
                    "reason", report_json_text(hold->reason));
 }
 
+/* The cluster forgets a request that a hold has canceled, but the person has not withdrawn it. */
+static void check_held_requests(struct report *report, const struct hold_listing *listing)
+{
+    json_t *released = report_new_names(report);
+    for (void *at = json_object_iter(listing->unheld); at != NULL;
+         at = json_object_iter_next(listing->unheld, at)) {
+        report_add_name(released, sr_bytes_of(json_object_iter_key(at)));
+    }
+    if (json_object_size(listing->held) > 0) {
+        report_conclude(report, "To be requested again after a legal hold: %s.",
+                        report_names(report, listing->held));
+    }
+    if (json_object_size(released) > 0) {
+        report_not_met(
+            report,
+            "Request each erasure again. If it is no longer wanted, then cancel it with a reason.",
+            "Not erased, although the legal hold that canceled the request is released: %s.",
+            report_names(report, released));
+    }
+}
+
 static void list_holds(struct report *report)
 {
     struct sr_err err = {0};
-    if (!hold_each(report->remote, add_hold,
-                   report_add_table(report, "Legal holds", "strongroom hold list"), &err)) {
+    struct hold_listing listing = {
+        .rows = report_add_table(report, "Legal holds", "strongroom hold list"),
+        .unheld = report->history.canceled_by_holds,
+        .held = report_new_names(report)};
+    if (!hold_each(report->remote, add_hold, &listing, &err)) {
         (void)report_check_request(report, &err);
+    } else if (report->log_err.status == SR_OK) {
+        check_held_requests(report, &listing);
+    }
+}
+
+static void list_ineffective_requests(struct report *report)
+{
+    const struct report_history *history = &report->history;
+    if (json_object_size(history->canceled) > 0) {
+        report_conclude(report, "Canceled requests: %s.", report_names(report, history->canceled));
+    }
+    if (json_object_size(history->empty_erasures) > 0) {
+        report_not_verifiable(
+            report, "Compare each ID with its request, and erase the right subject if they differ.",
+            "These subjects had no current record when they were erased, so they may be mistyped: "
+            "%s.",
+            report_names(report, history->empty_erasures));
     }
 }
 
@@ -171,6 +236,8 @@ void report_erasure(struct report *report)
         list_residues(report);
     }
     list_holds(report);
-    (void)report_check_audit_coverage(report);
+    if (report_check_audit_coverage(report)) {
+        list_ineffective_requests(report);
+    }
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
 }

@@ -164,5 +164,7 @@ void report_privileges(struct report *report)
         report,
         "The members have derived the privileges from the table that authorizes their calls.");
     check_two_person_rule(report);
+    report_summarize_changes(report, REPORT_SETTING_REVIEW,
+                             "The administrators, their keys, or the grace period");
     list_other_paths(report);
 }

@@ -147,7 +147,7 @@ static void check_copies(struct report *report, const struct copies *copies)
     }
     report_conclude(report, "The cluster must be restored from a backup.");
     for (const struct copy *copy = copies->list; copy < copies->list + copies->count; copy++) {
-        report_conclude(report, "Target %s, in %s, has the writes until %s.", copy->name,
+        report_conclude(report, "Target %s, in %s, was sent the writes until %s.", copy->name,
                         copy->region != NULL ? copy->region : "an unknown region",
                         report_date(report, copy->restorable_until_ms));
     }

@@ -61,8 +61,8 @@ static void add_target(struct report *report, json_t *rows,
                        "tested", report_json_time(success->tested_ms), "duration_ms",
                        (json_int_t)success->test_duration_ms, "revision",
                        (json_int_t)success->revision, "bytes", (json_int_t)success->size,
-                       "locked_until", report_json_time(success->locked_until_ms),
-                       "restorable_until", report_json_time(target->restorable_until_ms));
+                       "locked_until", report_json_time(success->locked_until_ms), "uploaded_until",
+                       report_json_time(target->restorable_until_ms));
     }
 }
 
@@ -108,6 +108,9 @@ void report_restore_tests(struct report *report)
     for (size_t i = 0; i < status->n_targets; i++) {
         add_target(report, rows, status->catalog, status->targets[i]);
     }
+    report_conclude(report, "The incremental backups since a test are not verified.");
+    report_note(report, "An incremental backup may have been deleted after its upload. `strongroom "
+                        "backup restore --dry-run` shows how far a restore reaches.");
     for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_chain; i++) {
         check_chain(report, status, status->catalog->chain[i]);
     }

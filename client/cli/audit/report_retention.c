@@ -8,6 +8,7 @@
  */
 #include "client/cli/audit/report.h"
 #include "proto/erasure.pb-c.h"
+#include "proto/subject.h"
 
 static void add_period(json_t *rows, const char *what, const char *keys, json_t *kept)
 {
@@ -76,6 +77,90 @@ static void list_due(struct report *report)
     }
 }
 
+/* Returns the subject of @key, which may be a pattern. It is empty if there is none. */
+static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_bytes key)
+{
+    size_t size = 0;
+    for (unsigned i = 0; size == 0 && i < policy->erasure.subjects_count; i++) {
+        size = sr_subject_size(policy->erasure.subjects[i], key);
+    }
+    return (struct sr_bytes){key.data, size};
+}
+
+static bool has_period(const struct sr_policy *policy, struct sr_bytes key)
+{
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        if (sr_subject_size(policy->storage.retention[i].keys, key) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ListDue examines only the subjects that a pattern covers in full. */
+static void list_unchecked_patterns(struct report *report)
+{
+    const struct sr_policy *policy = &report->policy;
+    json_t *patterns = report_new_names(report);
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        struct sr_bytes keys = sr_bytes_of(policy->storage.retention[i].keys);
+        if (!has_period(policy, subject_of(policy, keys))) {
+            report_add_name(patterns, keys);
+        }
+    }
+    if (json_object_size(patterns) > 0) {
+        report_not_verifiable(report,
+                              "Check the age of those records in your application, or give the "
+                              "periods to whole subjects.",
+                              "Only whole subjects are checked for being kept too long. These "
+                              "patterns can match other records: %s.",
+                              report_names(report, patterns));
+    }
+}
+
+/* Apply dates a purge by the last write of its record, but that of its subject may be later. */
+static void list_unchecked_purges(struct report *report)
+{
+    json_t *purges = report->history.unmarked_purges;
+    json_t *keys = report_new_names(report);
+    for (void *at = json_object_iter(purges); at != NULL; at = json_object_iter_next(purges, at)) {
+        struct sr_bytes key = sr_bytes_of(json_object_iter_key(at));
+        if (subject_of(&report->policy, key).size > 0 && has_period(&report->policy, key)) {
+            report_add_name(keys, key);
+        }
+    }
+    if (json_object_size(keys) > 0) {
+        report_not_verifiable(
+            report, "File the legal basis of each with this report.",
+            "Purged after the period of the record, but possibly within that of its subject: %s.",
+            report_names(report, keys));
+    }
+    if (json_object_size(purges) == REPORT_ENTRIES_MAX) {
+        report_not_verifiable(report, "Report on a shorter period.",
+                              "Only the first %d purged records were checked.", REPORT_ENTRIES_MAX);
+    }
+}
+
+/* Apply marks a removal by the policy of its time, but this section shows the current one. And
+ * once a pattern is removed, compaction removes its versions without any erasure or purge. */
+static void check_changed_periods(struct report *report)
+{
+    const struct report_changes *changes = &report->history.changes[REPORT_SETTING_RETENTION];
+    const char *remedy =
+        "Compare the changes of the policy and the removals with your retention schedule.";
+    report_summarize_changes(report, REPORT_SETTING_RETENTION, "The retention periods");
+    if (json_object_size(changes->weakenings) > 0) {
+        report_not_verifiable(report, remedy,
+                              "A retention period was shortened, replaced, or removed (%s). A "
+                              "removal that this allowed does not count as early.",
+                              report_names(report, changes->weakenings));
+    } else if (changes->follows_removal) {
+        report_not_verifiable(
+            report, remedy,
+            "Records were erased or purged under other retention periods than the current ones.");
+    }
+}
+
 void report_retention(struct report *report)
 {
     if (!report_check_request(report, &report->policy_err)) {
@@ -90,16 +175,19 @@ void report_retention(struct report *report)
     } else if (report->policy.erasure.subjects_count > 0) {
         list_due(report);
     }
+    list_unchecked_patterns(report);
     if (!report_check_audit_coverage(report)) {
         return;
     }
     const struct report_entries *early = &report->found[REPORT_TOPIC_EARLY_REMOVALS];
     report_summarize_entries(report, REPORT_TOPIC_EARLY_REMOVALS, "early removal");
+    check_changed_periods(report);
+    list_unchecked_purges(report);
     if (early->effective_count > 0) {
         report_not_met(report, "File the legal basis of each with this report.",
                        "Erased or purged before the end of the retention period: %s.",
                        report_names(report, early->subjects));
-    } else {
+    } else if (report->result == REPORT_NOTE) {
         report_prove(
             report,
             "The verified audit log has no erasure or purge before the end of a retention period.");

@@ -121,7 +121,10 @@ def test_a_grant_from_the_policy_file_is_reported(site, tmp_path):
 def test_each_emergency_access_is_reported(site):
     site.do("officer", "emergency open person/3/ --reason 'incident 88'")
     Report(site).expect("emergency", "not met", "officer can read person/3/ without a grant until")
+    period = ("--since", now(), "--until", now())
+    assert "still open in it: person/3/ by officer." in Report(site, *period).conclusion("emergency")
     site.do("officer", "emergency close person/3/")
+    assert "still open in it: person/3/ by officer." in Report(site, *period).conclusion("emergency")
     report = Report(site)
     assert re.fullmatch(r"1 use in the period, by officer, on .* UTC\. Subjects: person/3/\.", report.conclusion("emergency"))
     assert "incident 88" in report["Emergency accesses, including denied requests"][0]["detail"]
@@ -134,10 +137,28 @@ def test_removals_before_the_end_of_the_retention_are_reported(site):
     report = Report(site)
     assert "person/*/: 8 years" in report.conclusion("retention") and "retention" not in report.not_proved()
     assert [row["operation"] for row in report[EARLY]] == ["erasure.erase", "policy.purge"]
+    since = now()
     site.confirm_all()
-    report = Report(site)
+    report = Report(site, "--since", since)
+    assert "by root and officer, on" in report.conclusion("erasure")
     report.expect("retention", "not met", "before the end of the retention period: person/1/notes and person/2/.")
-    assert "2 early removals" in report.conclusion("retention")
+    assert "2 early removals in the period, by root and officer, the last" in report.conclusion("retention")
+
+
+def test_an_erasure_that_a_hold_has_canceled_is_not_forgotten(site):
+    site.do("root", "erase person/3/ --reason 'request 10' --yes")
+    site.do("root", "hold place person/3/ --case inquest --reason order")
+    report = Report(site)
+    assert "again after a legal hold: person/3/." in report.conclusion("erasure")
+    report.expect_no("erasure", "is released")
+    site.do("root", "hold release person/3/ --case inquest --reason closed")
+    site.confirm_all()
+    Report(site, "--since", now()).expect("erasure", "not met", "is released: person/3/.")
+    site.do("root", "erase person/3/ --reason 'request 10' --yes")
+    site.do("root", "pending cancel person/3/ --reason withdrawn")
+    report = Report(site)
+    assert "Canceled requests: person/3/." in report.conclusion("erasure")
+    report.expect_no("erasure", "is released")
 
 
 def test_a_name_cannot_pass_for_a_field_of_an_entry(site):

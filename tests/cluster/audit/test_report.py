@@ -114,9 +114,20 @@ def test_record_accesses_and_failed_logins_are_listed(deployment, report):
     wider.expect("record", "not met", "its readers are unknown")
     wider.expect_no("record", "are recorded")
     assert wider.sections["logins"]["result"] == "proved"  # the cluster did not exist before its audit log
+    assert wider.report["since"] == report.report["since"]
     early = Report(deployment.cluster, "--record", RECORD, "--until", since)
     assert "range" not in [row["operation"] for row in early["Calls"] if row["user"] == "ann"] and not early["Failed logins"]
     assert accesses[0] in early["Calls"] and "--until" in early.tables["Calls"]["command"]
+
+
+def test_a_time_or_a_key_range_without_evidence_is_not_proved(deployment, report):
+    for option, day, text in (("--until", "2001-01-01", "ends before"), ("--since", "2201-01-01", "has not ended"),
+                              ("--until", "2201-01-01", "has not ended")):
+        outside = Report(deployment.cluster, "--record", RECORD, option, day)
+        for section_id in "record", "emergency", "grants", "logins", "log":
+            outside.expect(section_id, "not verifiable", text)
+    for key in "person/1/", "person/1", "person/":
+        Report(deployment.cluster, "--record", key).expect("record", "not verifiable", "were not searched")
 
 
 def test_the_tested_backup_is_at_the_target(deployment, report):
@@ -125,7 +136,8 @@ def test_the_tested_backup_is_at_the_target(deployment, report):
     assert row["bytes"] in [path.stat().st_size for path in deployment.target.glob(f"*/full/*-{row['revision']}.*")]
     assert (round(seconds(row["tested"]) * 1000), row["duration_ms"]) in [
         (one["tested_ms"], one["test_duration_ms"]) for one in cli_json(deployment.cluster, "backup", "list")[0]]
-    assert deployment.middle < seconds(row["restorable_until"]) < time.time()
+    assert deployment.middle < seconds(row["uploaded_until"]) < time.time()
+    assert "incremental backups since a test are not verified" in report.conclusion("restores")
 
 
 def test_only_rotated_keys_are_reported_as_new(deployment, report):
@@ -308,6 +320,54 @@ def test_a_subject_that_is_kept_beyond_its_retention_is_reported(one_node):
     wait_report(one_node, "retention", "Kept beyond").expect("retention", "not met", "the retention period: person/1/.")
     erasing.erase(one_node, "person/1/")
     Report(one_node).expect("retention", "proved", "no erasure or purge before the end")
+
+
+def start_with_retention(cluster, period, *patterns):
+    audited.configure(cluster.nodes)
+    erasing.start_with_subjects(cluster)
+    cluster.apply_policy({"storage.retention": [{"keys": keys, "period": period} for keys in patterns]})
+
+
+def test_removals_that_the_current_retention_does_not_explain_are_not_proved(one_node):
+    start_with_retention(one_node, "8y", "person/*/")
+    for key in "person/1/a", "person/2/a", "person/2/a":
+        one_node.put(key, "x")
+    one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "1s"}]})
+    wait_report(one_node, "retention", "person/2/")
+    start = audited.now()
+    erasing.erase(one_node, "person/1/")
+    end = audited.now()
+    one_node.put("person/2/b", "x")
+    one_node.strongroom("purge", "person/2/a", "--reason", "misfiled")
+    one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "8y"}]})
+    report = Report(one_node)
+    report.expect("retention", "not verifiable", "period: 8y -> 1s")
+    report.expect("retention", "not verifiable", "within that of its subject: person/2/a.")
+    Report(one_node, "--since", start, "--until", end).expect("retention", "not verifiable", "under other retention periods")
+    assert "retention" not in Report(one_node, "--since", audited.now()).not_proved()
+
+
+def test_patterns_that_are_not_checked_for_overdue_records_are_named(one_node):
+    start_with_retention(one_node, "8y", "person/1/", "person/1/scans/", "person/*/letters/", "notes/")
+    Report(one_node).expect("retention", "not verifiable", "other records: person/*/letters/ and notes/.")
+
+
+def test_the_erasure_of_a_subject_without_records_is_not_proved(one_node):
+    start_with_retention(one_node, "8y", "person/*/")
+    one_node.put("person/4711/a", "x")
+    for subject in "person/4711/", "person/4171/":
+        erasing.erase(one_node, subject)
+    Report(one_node).expect("erasure", "not verifiable", "may be mistyped: person/4171/.")
+
+
+def test_grants_are_not_proved_for_a_period_in_which_protection_was_removed(one_node):
+    audited.configure(one_node.nodes, read_prefixes=["person/", "notes/"])
+    one_node.start()
+    one_node.apply_policy({"audit.read_prefixes": ["person/"]})
+    since = audited.now()
+    one_node.apply_policy({"audit.read_prefixes": ["person/", "notes/"]})
+    Report(one_node).expect("grants", "not verifiable", "notes/ -> none")
+    assert "not protected at the time are not counted" in Report(one_node, "--since", since).conclusion("grants")
 
 
 def test_time_without_authentication_or_auditing_is_not_met(one_node):
