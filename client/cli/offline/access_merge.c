@@ -560,8 +560,7 @@ const struct command access_merge_commands[] = {
         "carry over the changes of access that a takeover has missed",
         "Reads the backups of superseded clusters at a target, and repeats their later legal "
         "holds, erasures, revocations, policy, and removals of access in the running cluster. A "
-        "changed "
-        "password is replaced with a random one. Other changes, such as new users, are only "
+        "changed password is cleared. Other changes, such as new users, are only "
         "listed. If the signer of the backups cannot be verified, the command reports that, and "
         "needs your consent even without changes.\n"
         "The merge ends with a pending action. Until that or `strongroom backup discard` is "

@@ -457,6 +457,10 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
     restore_list_unsigned_cluster(&restore->takeover, &restore->source, plan);
     restore_list_skipped_signer(&restore->takeover.losses, plan, restore->source.settings.url);
     check_successor_keys(restore, &restore->takeover.losses);
+    if (restore->drops_policy && parent.policy != NULL) {
+        restore_list_unaudited_prefixes(losses_of(restore), parent.policy,
+                                        &restore->config->policy);
+    }
     if (is_salvaged) {
         restore_list_skipped_backups(losses_of(restore), plan, restore->source.settings.url,
                                      restore->corruption.text);
@@ -478,12 +482,19 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
 static int check_distrust_has_point(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
-    if (takeover_distrusts(&restore->takeover, plan->cluster_id) && plan->until_revision == 0 &&
-        plan->until_ms == 0) {
+    if (!takeover_distrusts(&restore->takeover, plan->cluster_id)) {
+        return SR_OK;
+    }
+    if (plan->until_revision == 0 && plan->until_ms == 0) {
         return sr_err_set(&restore->err, SR_INVALID,
                           "--distrust names the cluster that is restored: select a point before "
                           "the compromise with --at");
     }
+    /* Access changes without revisions, so in an idle cluster this can be long after the point. */
+    char started[SR_RFC3339_CHARS];
+    output_warning("the users, the policy, and the holds are those of a backup from %s: if the "
+                   "compromise was before that, select an earlier point",
+                   sr_rfc3339_text(sr_plan_last(plan)->body->started_ms, started));
     return SR_OK;
 }
 

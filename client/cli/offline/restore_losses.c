@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "storage/backup/takeover/takeover_key.h"
 
@@ -132,5 +133,32 @@ void restore_list_distrusted_erasures(struct losses *losses, const struct takeov
                    "%" PRIu64 " records are not restored, because the subject keys of the "
                    "distrusted cluster show them as erased",
                    result->staged.erased);
+    }
+}
+
+static bool audits_reads_of(const struct sr_policy *policy, const char *prefix)
+{
+    for (size_t i = 0; i < policy->audit.read_prefixes_count; i++) {
+        const char *audited = policy->audit.read_prefixes[i];
+        if (strncmp(prefix, audited, strlen(audited)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* cluster.initial_policy is often still the file from the installation, which lacks the prefixes
+ * that were protected later. */
+void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_policy *old_policy,
+                                     const struct sr_policy *new_policy)
+{
+    for (size_t i = 0; i < old_policy->audit.read_prefixes_count; i++) {
+        const char *prefix = old_policy->audit.read_prefixes[i];
+        if (!audits_reads_of(new_policy, prefix)) {
+            losses_add(losses, "add it to audit.read_prefixes in cluster.initial_policy",
+                       "the new policy does not audit reads of \"%s\": unless it has subjects, the "
+                       "role root can read it without a grant",
+                       prefix);
+        }
     }
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Describes what a restore loses because its backups or subject keys are corrupt (decision 0206),
- * or their signers are unverified (decision 0214).
+ * their signers are unverified (decision 0214), or it replaces the policy.
  */
 #ifndef SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
 #define SR_CLIENT_CLI_OFFLINE_RESTORE_LOSSES_H
@@ -30,5 +30,8 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
 /* Adds a loss if those keys are of a distrusted cluster, and have erased any record of @result. */
 void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,
                                       const struct sr_stage_result *result);
+/* Adds a loss for each prefix whose reads @old_policy audits, and @new_policy does not. */
+void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_policy *old_policy,
+                                     const struct sr_policy *new_policy);
 
 #endif

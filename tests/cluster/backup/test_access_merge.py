@@ -125,11 +125,11 @@ def test_a_merge_only_narrows_roles(site):
     assert [(one["key"], one["access"]) for one in cli_json(new, "role", "get", "care")] == [("a", "read"), ("b", "read")]
 
 
-def test_a_changed_password_is_replaced_and_its_hash_is_not_printed(site):
+def test_a_changed_password_is_cleared_and_its_hash_is_not_printed(site):
     run(site.cluster, "user add ann", env={"STRONGROOM_NEW_PASSWORD": "the leaked password"})
     new = miss(site, lambda old: run(old, "user passwd ann", env={"STRONGROOM_NEW_PASSWORD": "the chosen password"}))
     done = accept(site, new, merge(site, new))
-    assert texts(done) == ["replace password of user ann with a random one"]
+    assert texts(done) == ["clear password of user ann"]
     assert "$" not in done.stdout + done.stderr
     assert texts(merge(site, new)) == []
 
@@ -245,6 +245,7 @@ def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_a
     assert "reads no such cluster" in site.restore_on(new, "--at", point, "--distrust", "1234").stderr
     done = accept_losses(site.restore_on(new, "--at", point, "--distrust", old), "is distrusted")
     assert done.returncode == 0, done.stdout + done.stderr
+    assert "the holds are those of a backup from 2" in done.stderr
     new.start()
     assert (users(new), holds(new)) == (["leaver"], ["person/1/"])
     back_up_changes(new)

@@ -22,6 +22,7 @@ from harness.auth.tls import connect
 from harness.auth.users import run_confirmed
 from harness.backup.remainders import discard, superseded, wait_inherited
 from harness.backup.restore import BackedUpCluster, listing
+from harness.backup.takeover import losses
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, nested, to_yaml, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
@@ -363,6 +364,16 @@ def test_a_restore_has_the_newest_policy(protected):
     assert restore("--at", earlier) == (policies[later], ["policy"])
     new, pending = restore("--new-policy")
     assert (new["settings"]["auth.password_min_length"], pending) == ("12", [])
+
+
+def test_a_new_policy_needs_consent_to_unprotect_a_prefix(protected):
+    cluster = protected.cluster
+    run_confirmed(cluster, "policy", "apply", str(edited(cluster, {"audit.read_prefixes": ["person/", "notes/"]})))
+    run(cluster, "backup", "create")
+    protected.end()
+    done = protected.restore("--rehearsal", "--new-policy")
+    [loss] = losses(done)
+    assert done.returncode == 1 and 'does not audit reads of "notes/"' in loss
 
 
 def test_discarding_a_remainder_needs_a_second_administrator(protected):
