@@ -248,10 +248,10 @@ def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
     cluster, names, password = site.cluster, ("changed", "deleted", "unchanged"), "old-password-123456"
     site.run()
     run(cluster, "role add root", "user add root --no-password", "user add app --no-password", "user grant-role root root",
-        "user grant-role app root")
+        "user grant-role app root", "role add beds", "role grant-permission beds read bed/ --prefix")
     for name in names:
         cluster.etcdctl("user", "add", f"{name}:{password}")
-        run(cluster, f"user grant-role {name} root")
+        run(cluster, f"user grant-role {name} beds")
     run(cluster, "auth enable")
     tokens = [log_in(site.first, name, password) for name in names]
     stop_standbys(site)
@@ -261,7 +261,7 @@ def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
     site.first.kill()
     start_standbys(site)
     failover.promote(cluster)
-    run(cluster, "user add deleted --no-password", "user grant-role deleted root")
+    run(cluster, "user add deleted --no-password", "user grant-role deleted beds")
     assert [is_valid(site.standbys[0], token) for token in tokens] == [False, False, True]
 
 

@@ -19,6 +19,7 @@ def test_the_table_has_every_error():
     for name, code, parts in errors:
         if name != "NONE":
             expected = ("unknown" if name in UNKNOWN else
+                        "pending" if name == "ACCESS_PENDING" else
                         "yes" if name == "RESULT_NOT_STORED" else "no")
             outcome = did_it_happen(code, "".join(re.findall(r'"([^"]*)"', parts)))
             assert outcome == expected, name
