@@ -135,10 +135,10 @@ static void describe_permission(const Etcdserverpb__AuthRoleGrantPermissionReque
                                                                            : "grant readwrite");
         append_range(out, permission->key, permission->range_end);
     }
-    append_quoted(out, " to the role ", sr_bytes_of(request->name));
 }
 
-static void describe_rule(const Strongroom__V1__RoleChangeRuleRequest *request, struct sr_buf *out)
+static void describe_rule(const Strongroom__V1__RoleChangeRuleRequest *request,
+                          struct sr_bytes role, struct sr_buf *out)
 {
     const Strongroom__V1__Rule *rule = request->rule;
     if (rule != NULL) {
@@ -147,8 +147,7 @@ static void describe_rule(const Strongroom__V1__RoleChangeRuleRequest *request, 
             out, rule->kind == STRONGROOM__V1__RULE__KIND__ERASE ? "erase" : "require-attribution");
         append_range(out, rule->key, rule->range_end);
     }
-    append_quoted(out, request->revoke ? " from the role " : " to the role ",
-                  sr_bytes_of(request->role));
+    append_quoted(out, request->revoke ? " from the role " : " to the role ", role);
 }
 
 void sr_access_change_describe(const Strongroom__AuthChange *change, struct sr_buf *out)
@@ -188,6 +187,7 @@ void sr_access_change_describe(const Strongroom__AuthChange *change, struct sr_b
         break;
     case SR_AUTH_CHANGE_KIND(ROLE_GRANT):
         describe_permission(change->role_grant, out);
+        append_quoted(out, " to the role ", role);
         break;
     case SR_AUTH_CHANGE_KIND(ROLE_REVOKE):
         sr_buf_append_text(out, "revoke the permission");
@@ -195,7 +195,7 @@ void sr_access_change_describe(const Strongroom__AuthChange *change, struct sr_b
         append_quoted(out, " from the role ", role);
         break;
     case SR_AUTH_CHANGE_KIND(ROLE_RULE):
-        describe_rule(change->role_rule, out);
+        describe_rule(change->role_rule, role, out);
         break;
     default:
         sr_buf_append_text(out, "make a change that this version cannot describe");

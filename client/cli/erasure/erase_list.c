@@ -244,6 +244,7 @@ static int fail_at(const struct pass *pass, const char *subject)
 {
     const struct erase_list *list = pass->list;
     struct command_context *ctx = pass->ctx;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the text is an array */
     if (strstr(ctx->err.text, sr_api_error_text(SR_API_NOT_A_SUBJECT)) != NULL) {
         return output_failure(
             ctx->command, EXIT_USAGE,

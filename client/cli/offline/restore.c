@@ -478,26 +478,6 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
                          &parent, &restore->err);
 }
 
-/* The archives that have the records have control rows too. */
-static int check_distrust_has_point(struct restore *restore)
-{
-    const struct sr_plan *plan = restore->plan;
-    if (!takeover_distrusts(&restore->takeover, plan->cluster_id)) {
-        return SR_OK;
-    }
-    if (plan->until_revision == 0 && plan->until_ms == 0) {
-        return sr_err_set(&restore->err, SR_INVALID,
-                          "--distrust names the cluster that is restored: select a point before "
-                          "the compromise with --at");
-    }
-    /* Access changes without revisions, so in an idle cluster this can be long after the point. */
-    char started[SR_RFC3339_CHARS];
-    output_warning("the users, the policy, and the holds are those of a backup from %s: if the "
-                   "compromise was before that, select an earlier point",
-                   sr_rfc3339_text(sr_plan_last(plan)->body->started_ms, started));
-    return SR_OK;
-}
-
 /* Replaces any earlier plan of the takeover, which has relied on an archive that is now skipped. */
 static int prepare_takeover(const struct command_context *ctx, struct restore *restore)
 {
@@ -508,7 +488,7 @@ static int prepare_takeover(const struct command_context *ctx, struct restore *r
     sr_policy_close(&restore->old_policy);
     restore->old_policy = (struct sr_policy){0};
     SR_TRY(takeover_read_options(&restore->takeover, ctx, restore->key, &restore->err));
-    SR_TRY(check_distrust_has_point(restore));
+    SR_TRY(restore_check_distrusted_point(&restore->takeover, restore->plan, &restore->err));
     read_later_backups(restore);
     SR_TRY(plan_takeover(ctx, restore));
     takeover_list_locations(&restore->takeover, &restore->locations);

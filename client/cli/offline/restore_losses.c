@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/rfc3339.h"
 #include "storage/backup/takeover/takeover_key.h"
 
 bool restore_ends_early(const struct sr_plan *plan, int64_t last_revision)
@@ -161,4 +162,24 @@ void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_poli
                        prefix);
         }
     }
+}
+
+/* The archives that have the records have control rows too. */
+int restore_check_distrusted_point(const struct takeover *takeover, const struct sr_plan *plan,
+                                   struct sr_err *err)
+{
+    if (!takeover_distrusts(takeover, plan->cluster_id)) {
+        return SR_OK;
+    }
+    if (plan->until_revision == 0 && plan->until_ms == 0) {
+        return sr_err_set(err, SR_INVALID,
+                          "--distrust names the cluster that is restored: select a point before "
+                          "the compromise with --at");
+    }
+    /* Access changes without revisions, so in an idle cluster this can be long after the point. */
+    char started[SR_RFC3339_CHARS];
+    output_warning("the users, the policy, and the holds are those of a backup from %s: if the "
+                   "compromise was before that, select an earlier point",
+                   sr_rfc3339_text(sr_plan_last(plan)->body->started_ms, started));
+    return SR_OK;
 }

@@ -33,5 +33,9 @@ void restore_list_distrusted_erasures(struct losses *losses, const struct takeov
 /* Adds a loss for each prefix whose reads @old_policy audits, and @new_policy does not. */
 void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_policy *old_policy,
                                      const struct sr_policy *new_policy);
+/* If @takeover distrusts the cluster of @plan, warns from when its users are. SR_INVALID: the plan
+ * has no bound, and so would restore the distrusted changes. */
+int restore_check_distrusted_point(const struct takeover *takeover, const struct sr_plan *plan,
+                                   struct sr_err *err);
 
 #endif

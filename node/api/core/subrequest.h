@@ -31,9 +31,9 @@ struct api_subrequest {
     bool run_to_completion;     /* step runs even if the client has disconnected */
     /* It moves much data: responses count as the client's, and wants_tick includes wakeups. */
     bool is_transfer;
+    bool wants_tick;            /* step runs on the next tick */
     const uint8_t *request_id;  /* 16 bytes, for the following subrequests; or NULL */
     const uint8_t *request_tag; /* likewise */
-    bool wants_tick;            /* step runs on the next tick */
     char *actor;
     struct sr_buf client;
     uint64_t revocation_id;
