@@ -163,8 +163,10 @@ static int run_policy_change(struct sr_policy_step *step, struct sr_reply *reply
 /* The response of a change that waits is the end of an error's text. */
 static int run_access_change(struct sr_policy_step *step, struct sr_reply *reply)
 {
-    /* Until a new cluster has taken the policy over, an action could get an ID that its predecessor has used. */
-    if (step->current->erasure.grace_period_ms > 0 && sr_policy_needs_init(step->store, &step->next)) {
+    /* Until a new cluster has taken the policy over, an action could get an ID that its predecessor
+     * has used. */
+    if (step->current->erasure.grace_period_ms > 0 &&
+        sr_policy_needs_init(step->store, &step->next)) {
         step->error = SR_API_POLICY_UNKNOWN;
     } else if (strlen(step->command->actor) > SR_ACTOR_BYTES_MAX) {
         step->error = SR_API_POLICY_INVALID;
