@@ -180,7 +180,7 @@ const struct command hold_commands[] = {
         "hold place", "SUBJECT", place, "place a legal hold on a subject or a prefix",
         "Takes effect at once, and cancels a pending erasure of the subject. Below a prefix, "
         "pending erasures are blocked, and canceled when they are due. If the case has this hold "
-        "already, this replaces the reason, and cancels a pending release.",
+        "already, this cancels a pending release, and keeps the first reason.",
         OPTIONS(CASE_OPTION, REASON_OPTION,
                 OPTION("--prefix", "hold all present and future subjects that begin with SUBJECT"),
                 OPTION("--allow-empty", "place the hold although it covers no record yet")),
