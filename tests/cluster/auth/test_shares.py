@@ -214,7 +214,7 @@ def test_leaked_connections_streams_and_requests_have_shares(one_node, with_toke
     node, client, token = jobs.node, "jobs", b""
     if with_token:  # with the certificate of its neighbor
         one_node.etcdctl("user", "delete", "jobs")
-        one_node.etcdctl("user", "add", "jobs:a long password")
+        run_confirmed(one_node, "user", "add", "jobs", env={"STRONGROOM_NEW_PASSWORD": "a long password"})
         run_confirmed(one_node, "user", "grant-role", "jobs", "jobs")
         login = rpc_pb2_grpc.AuthStub(care.channel).Authenticate(rpc_pb2.AuthenticateRequest(name="jobs", password="a long password"))
         client, token = "care", http2.field(b"token", login.token.encode())
