@@ -116,6 +116,7 @@ def test_a_restore_to_before_an_attack_undoes_its_writes_but_not_its_changes_of_
     run(cluster, "put person/1/notes ransom", "del bed/7", "erase person/2/ --reason ransom --yes", "user delete nurse",
         "user add intruder --no-password", f"policy apply {weakened}", "key rotate backup", "backup create", **thief)
     cluster.etcdctl("compact", str(cluster.revision()), "--physical")
+    assert sorted(action["kind"] for action in cli_json(cluster, "pending", "list")) == ["erasure", "policy"]
     stolen = cluster.tls_context("root", alpn=())
     assert connect(stolen, node.client_port)
     cluster.pki.make("revoke", cluster.pki.path("root.crt"))
@@ -131,7 +132,8 @@ def test_a_restore_to_before_an_attack_undoes_its_writes_but_not_its_changes_of_
     assert (cluster.get("person/1/notes"), cluster.get("bed/7")) == ("a", "free")
     assert not connect(stolen, node.client_port)
     assert (users(cluster), hidden(cluster)) == (["intruder"], [2])
-    assert sorted(action["kind"] for action in cli_json(cluster, "pending", "list")) == ["erasure", "policy"]
+    # The revocation has canceled the thief's policy, and the restore must not bring it back.
+    assert [action["kind"] for action in cli_json(cluster, "pending", "list")] == ["erasure"]
 
     run(cluster, f"policy apply {original}", "pending cancel person/2/ --reason attack")
     assert cli_json(cluster, "pending", "list") == [] and readable(cluster) == [1, 2]
