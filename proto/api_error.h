@@ -297,7 +297,7 @@ enum sr_grpc_code {
     X(SUBJECT_CHANGED, FAILED_PRECONDITION,                                                        \
       "strongroom: the subject has been written since it was listed")                              \
     X(TOO_MANY_HOLDS, FAILED_PRECONDITION,                                                         \
-      "strongroom: too many legal holds: release some, or shorten their reasons")                  \
+      "strongroom: too many legal holds: release some, or hold a prefix instead")                  \
     X(HOLD_NAME, INVALID_ARGUMENT,                                                                 \
       "strongroom: a hold or a purge takes a name of at most 4096 bytes, not a pattern")           \
     X(REMAINDER_UNREAD, FAILED_PRECONDITION,                                                       \

@@ -134,6 +134,7 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
         hold->time_ms = earlier->time_ms;
         hold->requester = earlier->requester;
         hold->reason = earlier->reason;
+        hold->renewals = earlier->renewals + 1;
     }
     hold->erased_epoch = sr_subject_info_of(step->store->subjects, subject).erased;
     step->error = check_names(request);

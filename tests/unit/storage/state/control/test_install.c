@@ -323,9 +323,7 @@ static void a_pending_release_does_not_apply_to_a_later_hold(void **state)
     applied(&other, release_hold("p/1/"));
     applied(&other, release_hold("p/2/"));
     later(&own);
-    Strongroom__Command *again = place_hold("p/1/");
-    again->policy->hold->reason = name_of("an appeal");
-    applied(&own, again);
+    applied(&own, place_hold("p/1/"));
     merge_other();
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
     assert_int_equal(policy->n_pending, 1);

@@ -188,8 +188,8 @@ static void holds_are_bounded(void **state)
     memset(reason, 'r', sizeof(reason) - 1);
     place_at_once(SR_HOLDS_BYTES_MAX / 16384, reason);
     apply_fails(&source, place_hold("p/1/"), SR_API_TOO_MANY_HOLDS);
-    applied(&source, place_hold("p/000000/")); /* this has a shorter reason, and so makes space */
-    applied(&source, place_hold("p/1/"));
+    applied(&source, place_hold("p/000000/")); /* a renewal needs no space, and frees none */
+    apply_fails(&source, place_hold("p/1/"), SR_API_TOO_MANY_HOLDS);
 }
 
 static void an_installed_hold_covers_the_history_of_its_new_store(void **state)
