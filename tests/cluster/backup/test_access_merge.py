@@ -307,7 +307,9 @@ def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_r
     assert (users(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == ([], ["policy"])
     confirm_all(new, "policy")
     merge_and_fail("has rejected 1 of the changes")
-    confirm_all(new, "merge", "release")
+    confirm_all(new, "merge")
+    wait_for(lambda: not any(target["blocks_erasures"] for target in targets(new).values()), "the final surveys")
+    confirm_all(new, "release")
     accept(site, new, merge(site, new))
     assert (holds(new), hidden(new), readable(new)) == (["staff/1/"], [1, 2], [2, 3, 4])
 
