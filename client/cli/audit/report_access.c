@@ -133,7 +133,7 @@ void report_grants(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_ACCESS);
 }
 
-/* The audit log shows the earlier accesses that have ended, and the policy state has the others. */
+/* The audit log shows the earlier accesses that are closed, and the policy state has the others. */
 static void summarize_emergencies(struct report *report)
 {
     const struct report_entries *found = &report->found[REPORT_TOPIC_EMERGENCIES];

@@ -3,7 +3,7 @@
  * Builds the report section on retention: what the policy keeps for how long, what was removed
  * earlier, and what is kept longer.
  *
- * The records of an erased subject no longer show when their retention would have ended. So apply
+ * The records of an erased subject no longer show when their retention would have expired. So apply
  * writes that time into the audit entry, as retained_until, and this section searches for it.
  */
 #include "client/cli/audit/report.h"
