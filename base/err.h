@@ -18,6 +18,7 @@
 struct sr_err {
     int status;
     bool is_shortage; /* the cause satisfies sr_err_is_shortage, whatever the status has become */
+    unsigned short api_error; /* valid only with SR_COMMAND_REJECTED; see proto/rejection.h */
     char text[SR_ERR_TEXT_MAX];
 };
 

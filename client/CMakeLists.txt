@@ -1,3 +1,2 @@
 add_subdirectory(lib)
-add_subdirectory(cli)
 add_subdirectory(examples)

@@ -34,9 +34,6 @@ encryption:
     check_interval: 5m
   # The rate at which the database is re-encrypted with a new data key.
   reencrypt_bytes_per_second: 8388608
-  # Record keys are encrypted by Strongroom's own code, which uses the processor's AES instructions.
-  # With true, OpenSSL encrypts them, like everything else. The data is the same, but reads are slower.
-  openssl_only: false
 
 # All initial members must have the same name and members here, in any order. Cluster and
 # member IDs are derived from the names, so a node cannot be started on another cluster's data by

@@ -19,8 +19,8 @@ target_include_directories(sr_proto_generated SYSTEM PUBLIC ${CMAKE_BINARY_DIR})
 target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
 
 strongroom_library(sr_proto
-    SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c put_command.c
-        subject.c to_json.c txn_keys.c validate.c
+    SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c
+        methods.c subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
 
 # The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Maps API errors to their gRPC codes and messages.
+ * Maps API errors to their gRPC codes, retry classes, and messages.
  */
 #include "proto/api_error.h"
 
@@ -10,9 +10,11 @@
 
 static const struct {
     enum sr_grpc_code code;
+    enum sr_retry_class retry;
     const char *text;
+    const char *name;
 } errors[] = {
-#define X(name, code, text) {SR_GRPC_##code, text},
+#define X(name, code, retry, text) {SR_GRPC_##code, SR_RETRY_##retry, text, #name},
     SR_API_ERRORS(X)
 #undef X
 };
@@ -23,10 +25,22 @@ enum sr_grpc_code sr_api_error_code(enum sr_api_error error)
     return errors[error].code;
 }
 
+enum sr_retry_class sr_api_error_retry(enum sr_api_error error)
+{
+    sr_check((unsigned)error < SR_API_ERROR_COUNT);
+    return errors[error].retry;
+}
+
 const char *sr_api_error_text(enum sr_api_error error)
 {
     sr_check((unsigned)error < SR_API_ERROR_COUNT);
     return errors[error].text;
+}
+
+const char *sr_api_error_name(enum sr_api_error error)
+{
+    sr_check((unsigned)error < SR_API_ERROR_COUNT);
+    return errors[error].name;
 }
 
 enum sr_api_error sr_api_error_of_text(const char *text)

@@ -28,321 +28,388 @@ enum sr_grpc_code {
     SR_GRPC_UNAUTHENTICATED = 16
 };
 
-/* X(name, code, text) */
+/* What a client may conclude from an error, and whether it sends the call again (decision 0236).
+ * "No effect" is a guarantee about one attempt: it has not taken effect, and never will. */
+enum sr_retry_class {
+    /* The gRPC code decides, as it does for an error that the client does not know. UNAVAILABLE and
+     * DEADLINE_EXCEEDED are retried, and leave the outcome unknown. A code that rejects the
+     * request, such as INVALID_ARGUMENT or FAILED_PRECONDITION, means no effect and no retry. */
+    SR_RETRY_BY_CODE,
+    /* No effect. The cause is temporary, so the client retries, possibly at the same node. */
+    SR_RETRY_AGAIN,
+    /* The same, for a cluster that is still starting or removing a member. Administrative commands,
+     * which otherwise try each endpoint only once, also wait for that. */
+    SR_RETRY_WHEN_READY,
+    /* No effect. This node cannot serve the call, so the client retries at another one. */
+    SR_RETRY_ELSEWHERE,
+    /* No effect and no retry, although the gRPC code does not show that. */
+    SR_RETRY_NEVER,
+    /* No retry. Every attempt has this result, so it also settles the outcome of an earlier attempt
+     * whose response was lost. */
+    SR_RETRY_SETTLED,
+};
+
+/* X(name, gRPC code, retry class, message). CONTRIBUTING.md describes how to add an error. */
 #define SR_API_ERRORS(X)                                                                           \
-    X(NONE, OK, "")                                                                                \
-    X(KEY_NOT_PROVIDED, INVALID_ARGUMENT, "etcdserver: key is not provided")                       \
-    X(KEY_NOT_FOUND, INVALID_ARGUMENT, "etcdserver: key not found")                                \
-    X(VALUE_PROVIDED, INVALID_ARGUMENT, "etcdserver: value is provided")                           \
-    X(LEASE_PROVIDED, INVALID_ARGUMENT, "etcdserver: lease is provided")                           \
-    X(TOO_MANY_OPS, INVALID_ARGUMENT, "etcdserver: too many operations in txn request")            \
-    X(DUPLICATE_KEY, INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request")           \
-    X(REQUEST_TOO_LARGE, INVALID_ARGUMENT, "etcdserver: request is too large")                     \
-    X(INVALID_SORT, INVALID_ARGUMENT, "etcdserver: invalid sort option")                           \
-    X(LEASE_NOT_FOUND, NOT_FOUND, "etcdserver: requested lease not found")                         \
-    X(PERMISSION_DENIED, PERMISSION_DENIED, "etcdserver: permission denied")                       \
-    X(NO_SPACE, RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded")                   \
-    X(COMPACTED, OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted")           \
-    X(FUTURE_REVISION, OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision")   \
-    X(NO_LEADER, UNAVAILABLE, "etcdserver: no leader")                                             \
-    X(LEADER_CHANGED, UNAVAILABLE, "etcdserver: leader changed")                                   \
-    X(STOPPED, UNAVAILABLE, "etcdserver: server stopped")                                          \
-    X(TIMED_OUT, UNAVAILABLE, "etcdserver: request timed out")                                     \
-    X(TIMED_OUT_LEADER, UNAVAILABLE,                                                               \
+    X(NONE, OK, BY_CODE, "")                                                                       \
+    X(KEY_NOT_PROVIDED, INVALID_ARGUMENT, SETTLED, "etcdserver: key is not provided")              \
+    X(KEY_NOT_FOUND, INVALID_ARGUMENT, BY_CODE, "etcdserver: key not found")                       \
+    X(VALUE_PROVIDED, INVALID_ARGUMENT, BY_CODE, "etcdserver: value is provided")                  \
+    X(LEASE_PROVIDED, INVALID_ARGUMENT, BY_CODE, "etcdserver: lease is provided")                  \
+    X(TOO_MANY_OPS, INVALID_ARGUMENT, BY_CODE, "etcdserver: too many operations in txn request")   \
+    X(DUPLICATE_KEY, INVALID_ARGUMENT, SETTLED, "etcdserver: duplicate key given in txn request")  \
+    X(REQUEST_TOO_LARGE, INVALID_ARGUMENT, BY_CODE, "etcdserver: request is too large")            \
+    X(INVALID_SORT, INVALID_ARGUMENT, BY_CODE, "etcdserver: invalid sort option")                  \
+    X(LEASE_NOT_FOUND, NOT_FOUND, BY_CODE, "etcdserver: requested lease not found")                \
+    X(PERMISSION_DENIED, PERMISSION_DENIED, BY_CODE, "etcdserver: permission denied")              \
+    X(NO_SPACE, RESOURCE_EXHAUSTED, BY_CODE, "etcdserver: mvcc: database space exceeded")          \
+    X(COMPACTED, OUT_OF_RANGE, BY_CODE, "etcdserver: mvcc: required revision has been compacted")  \
+    X(FUTURE_REVISION, OUT_OF_RANGE, BY_CODE,                                                      \
+      "etcdserver: mvcc: required revision is a future revision")                                  \
+    X(NO_LEADER, UNAVAILABLE, AGAIN, "etcdserver: no leader")                                      \
+    X(LEADER_CHANGED, UNAVAILABLE, AGAIN, "etcdserver: leader changed")                            \
+    X(STOPPED, UNAVAILABLE, ELSEWHERE, "etcdserver: server stopped")                               \
+    X(TIMED_OUT, UNAVAILABLE, BY_CODE, "etcdserver: request timed out")                            \
+    X(TIMED_OUT_LEADER, UNAVAILABLE, BY_CODE,                                                      \
       "etcdserver: request timed out, possibly due to previous leader failure")                    \
-    X(TIMED_OUT_CONNECTION, UNAVAILABLE,                                                           \
+    X(TIMED_OUT_CONNECTION, UNAVAILABLE, BY_CODE,                                                  \
       "etcdserver: request timed out, possibly due to connection lost")                            \
-    X(TIMED_OUT_APPLY, UNAVAILABLE,                                                                \
+    X(TIMED_OUT_APPLY, UNAVAILABLE, BY_CODE,                                                       \
       "etcdserver: request timed out, waiting for the applied index took too long")                \
-    X(DEADLINE, DEADLINE_EXCEEDED, "context deadline exceeded")                                    \
-    X(TOO_MANY_REQUESTS, UNKNOWN, "etcdserver: too many requests")                                 \
-    X(CORRUPT, DATA_LOSS, "etcdserver: corrupt cluster")                                           \
-    X(NOT_LEADER, FAILED_PRECONDITION, "etcdserver: not leader")                                   \
-    X(BAD_TRANSFEREE, FAILED_PRECONDITION, "etcdserver: bad leader transferee")                    \
-    X(TRANSFER_TIMED_OUT, UNKNOWN, "etcdserver: request timed out, leader transfer took too long") \
-    X(MEMBER_URLS_INVALID, INVALID_ARGUMENT, "etcdserver: given member URLs are invalid")          \
-    X(MEMBER_NOT_FOUND, NOT_FOUND, "etcdserver: member not found")                                 \
-    X(MEMBER_EXISTS, FAILED_PRECONDITION, "etcdserver: member ID already exist")                   \
-    X(PEER_URL_EXISTS, FAILED_PRECONDITION, "etcdserver: Peer URLs already exists")                \
-    X(NOT_A_LEARNER, FAILED_PRECONDITION, "etcdserver: can only promote a learner member")         \
-    X(LEARNER_NOT_READY, FAILED_PRECONDITION,                                                      \
+    X(DEADLINE, DEADLINE_EXCEEDED, BY_CODE, "context deadline exceeded")                           \
+    X(TOO_MANY_REQUESTS, UNKNOWN, AGAIN, "etcdserver: too many requests")                          \
+    X(CORRUPT, DATA_LOSS, BY_CODE, "etcdserver: corrupt cluster")                                  \
+    X(NOT_LEADER, FAILED_PRECONDITION, BY_CODE, "etcdserver: not leader")                          \
+    X(BAD_TRANSFEREE, FAILED_PRECONDITION, BY_CODE, "etcdserver: bad leader transferee")           \
+    X(TRANSFER_TIMED_OUT, UNKNOWN, BY_CODE,                                                        \
+      "etcdserver: request timed out, leader transfer took too long")                              \
+    X(MEMBER_URLS_INVALID, INVALID_ARGUMENT, BY_CODE, "etcdserver: given member URLs are invalid") \
+    X(MEMBER_NOT_FOUND, NOT_FOUND, BY_CODE, "etcdserver: member not found")                        \
+    X(MEMBER_EXISTS, FAILED_PRECONDITION, BY_CODE, "etcdserver: member ID already exist")          \
+    X(PEER_URL_EXISTS, FAILED_PRECONDITION, BY_CODE, "etcdserver: Peer URLs already exists")       \
+    X(NOT_A_LEARNER, FAILED_PRECONDITION, BY_CODE,                                                 \
+      "etcdserver: can only promote a learner member")                                             \
+    X(LEARNER_NOT_READY, FAILED_PRECONDITION, BY_CODE,                                             \
       "etcdserver: can only promote a learner member which is in sync with leader")                \
-    X(TOO_MANY_LEARNERS, FAILED_PRECONDITION, "etcdserver: too many learner members in cluster")   \
-    X(NOT_ENOUGH_STARTED, UNKNOWN,                                                                 \
+    X(TOO_MANY_LEARNERS, FAILED_PRECONDITION, BY_CODE,                                             \
+      "etcdserver: too many learner members in cluster")                                           \
+    X(NOT_ENOUGH_STARTED, UNKNOWN, NEVER,                                                          \
       "etcdserver: re-configuration failed due to not enough started members")                     \
-    X(UNHEALTHY, UNAVAILABLE, "etcdserver: unhealthy cluster")                                     \
-    X(NOT_FOR_LEARNER, UNAVAILABLE, "etcdserver: rpc not supported for learner")                   \
-    X(KEY_TOO_LONG, INVALID_ARGUMENT,                                                              \
+    X(UNHEALTHY, UNAVAILABLE, ELSEWHERE, "etcdserver: unhealthy cluster")                          \
+    X(NOT_FOR_LEARNER, UNAVAILABLE, ELSEWHERE, "etcdserver: rpc not supported for learner")        \
+    X(KEY_TOO_LONG, INVALID_ARGUMENT, SETTLED,                                                     \
       "strongroom: key is longer than 32768 bytes, the longest that can be stored")                \
-    X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                                      \
+    X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED, BY_CODE,                                             \
       "strongroom: response is larger than 256 MiB or a quarter of the node's memory: "            \
       "paginate with limit")                                                                       \
-    X(TOO_EXPENSIVE, INVALID_ARGUMENT,                                                             \
+    X(TOO_EXPENSIVE, INVALID_ARGUMENT, BY_CODE,                                                    \
       "strongroom: a write may examine about 250000 keys, delete half as many, or return 30 MiB: " \
       "nothing was written; use smaller ranges, or `strongroom del --in-batches`")                 \
-    X(ENTRY_FULL, UNAVAILABLE,                                                                     \
+    X(ENTRY_FULL, UNAVAILABLE, AGAIN,                                                              \
       "strongroom: too many expensive writes at once: nothing was written; try again")             \
-    X(LEASE_FULL, FAILED_PRECONDITION,                                                             \
+    X(LEASE_FULL, FAILED_PRECONDITION, BY_CODE,                                                    \
       "strongroom: a lease has at most 50000 keys, or fewer long ones: use another lease")         \
-    X(RESULT_NOT_STORED, ALREADY_EXISTS,                                                           \
+    X(RESULT_NOT_STORED, ALREADY_EXISTS, SETTLED,                                                  \
       "strongroom: the request with this ID took effect, but its response was too large to "       \
       "store")                                                                                     \
-    X(REQUEST_ID_REUSED, INVALID_ARGUMENT,                                                         \
+    X(REQUEST_ID_REUSED, INVALID_ARGUMENT, SETTLED,                                                \
       "strongroom: request ID was already used for a different request: nothing was written; use " \
       "a new ID for each write")                                                                   \
-    X(MEMBERSHIP_UNKNOWN, UNAVAILABLE,                                                             \
+    X(MEMBERSHIP_UNKNOWN, UNAVAILABLE, WHEN_READY,                                                 \
       "strongroom: cluster membership is not initialized yet: try again")                          \
-    X(MEMBERSHIP_CHANGED, ABORTED,                                                                 \
+    X(MEMBERSHIP_CHANGED, ABORTED, BY_CODE,                                                        \
       "strongroom: cluster membership changed concurrently: check it and try again")               \
-    X(MEMBER_INVALID, INVALID_ARGUMENT,                                                            \
+    X(MEMBER_INVALID, INVALID_ARGUMENT, BY_CODE,                                                   \
       "strongroom: the member's name, zone, addresses or token are not valid")                     \
-    X(MEMBER_NAME_EXISTS, FAILED_PRECONDITION, "strongroom: another member has this name")         \
-    X(MEMBER_REMOVED, FAILED_PRECONDITION,                                                         \
+    X(MEMBER_NAME_EXISTS, FAILED_PRECONDITION, BY_CODE,                                            \
+      "strongroom: another member has this name")                                                  \
+    X(MEMBER_REMOVED, FAILED_PRECONDITION, BY_CODE,                                                \
       "strongroom: the ID belongs to a removed member and cannot be reused")                       \
-    X(MEMBER_CLAIMED, FAILED_PRECONDITION,                                                         \
+    X(MEMBER_CLAIMED, FAILED_PRECONDITION, BY_CODE,                                                \
       "strongroom: another node has already joined as this member")                                \
-    X(TOO_MANY_MEMBERS, FAILED_PRECONDITION, "strongroom: a cluster has at most 9 members")        \
-    X(QUARANTINED, UNAVAILABLE,                                                                    \
+    X(TOO_MANY_MEMBERS, FAILED_PRECONDITION, BY_CODE,                                              \
+      "strongroom: a cluster has at most 9 members")                                               \
+    X(QUARANTINED, UNAVAILABLE, ELSEWHERE,                                                         \
       "strongroom: this node is quarantined because its state differs from the other members: "    \
       "rebuild it from them")                                                                      \
-    X(ALARM_INVALID, INVALID_ARGUMENT, "strongroom: unknown alarm")                                \
-    X(BACKUP_NO_CATALOG, UNAVAILABLE,                                                              \
+    X(ALARM_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: unknown alarm")                       \
+    X(BACKUP_NO_CATALOG, UNAVAILABLE, WHEN_READY,                                                  \
       "strongroom: the backup catalog is not initialized yet: try again")                          \
-    X(BACKUP_CLAIMED, ABORTED, "strongroom: another member holds the claim for this backup")       \
-    X(BACKUP_CLAIM_LOST, ABORTED, "strongroom: backup claim lost to another member")               \
-    X(BACKUP_CATALOG_FULL, RESOURCE_EXHAUSTED,                                                     \
+    X(BACKUP_CLAIMED, ABORTED, BY_CODE,                                                            \
+      "strongroom: another member holds the claim for this backup")                                \
+    X(BACKUP_CLAIM_LOST, ABORTED, BY_CODE, "strongroom: backup claim lost to another member")      \
+    X(BACKUP_CATALOG_FULL, RESOURCE_EXHAUSTED, BY_CODE,                                            \
       "strongroom: the backup catalog is full: prune backups or remove targets")                   \
-    X(BACKUP_NOT_FOUND, NOT_FOUND, "strongroom: backup not found in the catalog")                  \
-    X(BACKUP_INVALID, INVALID_ARGUMENT, "strongroom: invalid change to the backup catalog")        \
-    X(OUTCOME_UNKNOWN, UNAVAILABLE,                                                                \
+    X(BACKUP_NOT_FOUND, NOT_FOUND, BY_CODE, "strongroom: backup not found in the catalog")         \
+    X(BACKUP_KEY_CHANGED, NOT_FOUND, BY_CODE,                                                      \
+      "strongroom: the key is no longer the signing key of the backups")                           \
+    X(BACKUP_INVALID, INVALID_ARGUMENT, BY_CODE,                                                   \
+      "strongroom: invalid change to the backup catalog")                                          \
+    X(OUTCOME_UNKNOWN, UNAVAILABLE, BY_CODE,                                                       \
       "strongroom: outcome unknown: this node stopped serving before it knew whether the "         \
       "write took effect")                                                                         \
-    X(STORE_FAILED, UNAVAILABLE, "strongroom: this node stopped serving after a storage failure")  \
-    X(MEMBER_LEAVING, UNAVAILABLE, "strongroom: another member is still being removed: try again") \
-    X(MEMBER_UNREACHABLE, FAILED_PRECONDITION,                                                     \
+    X(STORE_FAILED, UNAVAILABLE, ELSEWHERE,                                                        \
+      "strongroom: this node stopped serving after a storage failure")                             \
+    X(MEMBER_LEAVING, UNAVAILABLE, WHEN_READY,                                                     \
+      "strongroom: another member is still being removed: try again")                              \
+    X(MEMBER_UNREACHABLE, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: the member is unreachable at the new address: start it there first")            \
-    X(NOT_ADMINISTRATOR, PERMISSION_DENIED,                                                        \
+    X(NOT_ADMINISTRATOR, PERMISSION_DENIED, BY_CODE,                                               \
       "strongroom: this operation requires a certificate whose identity is in "                    \
       "cluster.administrators")                                                                    \
-    X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")                       \
-    X(LEASE_TTL_TOO_LARGE, OUT_OF_RANGE, "etcdserver: too large lease TTL")                        \
-    X(USER_EMPTY, INVALID_ARGUMENT, "etcdserver: user name is empty")                              \
-    X(ROLE_EMPTY, INVALID_ARGUMENT, "etcdserver: role name is empty")                              \
-    X(AUTHENTICATION_FAILED, INVALID_ARGUMENT,                                                     \
+    X(LEASE_EXISTS, FAILED_PRECONDITION, BY_CODE, "etcdserver: lease already exists")              \
+    X(LEASE_TTL_TOO_LARGE, OUT_OF_RANGE, BY_CODE, "etcdserver: too large lease TTL")               \
+    X(USER_EMPTY, INVALID_ARGUMENT, BY_CODE, "etcdserver: user name is empty")                     \
+    X(ROLE_EMPTY, INVALID_ARGUMENT, BY_CODE, "etcdserver: role name is empty")                     \
+    X(AUTHENTICATION_FAILED, INVALID_ARGUMENT, BY_CODE,                                            \
       "etcdserver: authentication failed, invalid user ID or password")                            \
-    X(PERMISSION_NOT_GIVEN, INVALID_ARGUMENT, "etcdserver: permission not given")                  \
-    X(INVALID_AUTH_MANAGEMENT, INVALID_ARGUMENT, "etcdserver: invalid auth management")            \
-    X(AUTH_REVISION_OLD, INVALID_ARGUMENT, "etcdserver: revision of auth store is old")            \
-    X(ROOT_USER_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: root user does not exist")            \
-    X(ROOT_ROLE_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: root user does not have root role")   \
-    X(USER_EXISTS, FAILED_PRECONDITION, "etcdserver: user name already exists")                    \
-    X(USER_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: user name not found")                      \
-    X(ROLE_EXISTS, FAILED_PRECONDITION, "etcdserver: role name already exists")                    \
-    X(ROLE_NOT_FOUND, FAILED_PRECONDITION, "etcdserver: role name not found")                      \
-    X(ROLE_NOT_GRANTED, FAILED_PRECONDITION, "etcdserver: role is not granted to the user")        \
-    X(PERMISSION_NOT_GRANTED, FAILED_PRECONDITION,                                                 \
+    X(PERMISSION_NOT_GIVEN, INVALID_ARGUMENT, BY_CODE, "etcdserver: permission not given")         \
+    X(INVALID_AUTH_MANAGEMENT, INVALID_ARGUMENT, BY_CODE, "etcdserver: invalid auth management")   \
+    X(AUTH_REVISION_OLD, INVALID_ARGUMENT, AGAIN, "etcdserver: revision of auth store is old")     \
+    X(ROOT_USER_NOT_FOUND, FAILED_PRECONDITION, BY_CODE, "etcdserver: root user does not exist")   \
+    X(ROOT_ROLE_NOT_FOUND, FAILED_PRECONDITION, BY_CODE,                                           \
+      "etcdserver: root user does not have root role")                                             \
+    X(USER_EXISTS, FAILED_PRECONDITION, BY_CODE, "etcdserver: user name already exists")           \
+    X(USER_NOT_FOUND, FAILED_PRECONDITION, BY_CODE, "etcdserver: user name not found")             \
+    X(ROLE_EXISTS, FAILED_PRECONDITION, BY_CODE, "etcdserver: role name already exists")           \
+    X(ROLE_NOT_FOUND, FAILED_PRECONDITION, BY_CODE, "etcdserver: role name not found")             \
+    X(ROLE_NOT_GRANTED, FAILED_PRECONDITION, BY_CODE,                                              \
+      "etcdserver: role is not granted to the user")                                               \
+    X(PERMISSION_NOT_GRANTED, FAILED_PRECONDITION, BY_CODE,                                        \
       "etcdserver: permission is not granted to the role")                                         \
-    X(AUTH_NOT_ENABLED, FAILED_PRECONDITION, "etcdserver: authentication is not enabled")          \
-    X(INVALID_TOKEN, UNAUTHENTICATED, "etcdserver: invalid auth token")                            \
-    X(LOGINS_BUSY, UNAVAILABLE, "strongroom: too many pending password checks: try again")         \
-    X(AUTH_PENDING, UNAVAILABLE,                                                                   \
+    X(AUTH_NOT_ENABLED, FAILED_PRECONDITION, BY_CODE, "etcdserver: authentication is not enabled") \
+    X(INVALID_TOKEN, UNAUTHENTICATED, BY_CODE, "etcdserver: invalid auth token")                   \
+    X(LOGINS_BUSY, UNAVAILABLE, AGAIN, "strongroom: too many pending password checks: try again")  \
+    X(AUTH_PENDING, UNAVAILABLE, WHEN_READY,                                                       \
       "strongroom: auth.required is set on this node, but the leader has not enabled "             \
       "authentication yet: try again")                                                             \
-    X(PERMISSIONS_STALE, UNAVAILABLE,                                                              \
+    X(PERMISSIONS_STALE, UNAVAILABLE, ELSEWHERE,                                                   \
       "strongroom: this node's permissions are older than auth.max_staleness: use another node")   \
-    X(LOG_IN_AGAIN, UNAVAILABLE,                                                                   \
+    X(LOG_IN_AGAIN, UNAVAILABLE, BY_CODE,                                                          \
       "strongroom: the auth token of this call is no longer valid: log in again")                  \
-    X(READ_ERASED, ABORTED,                                                                        \
+    X(READ_ERASED, ABORTED, BY_CODE,                                                               \
       "strongroom: an erasure changed the records during the read: read again")                    \
-    X(AUTH_REQUIRED, FAILED_PRECONDITION,                                                          \
+    X(AUTH_REQUIRED, FAILED_PRECONDITION, BY_CODE,                                                 \
       "strongroom: authentication cannot be disabled while auth.required is set")                  \
-    X(ACCESS_PENDING, FAILED_PRECONDITION,                                                         \
+    X(ACCESS_PENDING, FAILED_PRECONDITION, BY_CODE,                                                \
       "strongroom: this change widens access, so it waits for a second administrator or for the "  \
       "grace period")                                                                              \
-    X(DECLARATIONS_STALE, FAILED_PRECONDITION,                                                     \
+    X(DECLARATIONS_STALE, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: users, roles, or indexes have changed since this policy was requested: apply "  \
       "it again")                                                                                  \
-    X(TOO_FEW_REPLICAS, FAILED_PRECONDITION,                                                       \
+    X(TOO_FEW_REPLICAS, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: protected keys would have too few replicas: add a member first, or lower "      \
       "cluster.zone_failure_tolerance in the policy")                                              \
-    X(HISTORY_PROTECTED, PERMISSION_DENIED,                                                        \
+    X(HISTORY_PROTECTED, PERMISSION_DENIED, BY_CODE,                                               \
       "strongroom: compacting the history of protected keys needs the role compact, or a shorter " \
       "storage.history_retention in the policy")                                                   \
-    X(EMERGENCY_DISABLED, FAILED_PRECONDITION,                                                     \
+    X(EMERGENCY_DISABLED, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: emergency access needs authentication, the audit log, and an "                  \
       "auth.emergency_access.max_duration above 0")                                                \
-    X(EMERGENCY_INVALID, INVALID_ARGUMENT,                                                         \
+    X(EMERGENCY_INVALID, INVALID_ARGUMENT, BY_CODE,                                                \
       "strongroom: emergency access takes a certificate without a login, a subject of at most "    \
       "1024 bytes, and at most auth.emergency_access.max_duration")                                \
-    X(TOO_MANY_EMERGENCIES, RESOURCE_EXHAUSTED,                                                    \
+    X(TOO_MANY_EMERGENCIES, RESOURCE_EXHAUSTED, BY_CODE,                                           \
       "strongroom: auth.emergency_access.max_per_day, or 32 for all administrators, is reached")   \
-    X(EMERGENCY_NOT_OPEN, NOT_FOUND, "strongroom: subject: no emergency access to it is open")     \
-    X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \
+    X(EMERGENCY_NOT_OPEN, NOT_FOUND, BY_CODE,                                                      \
+      "strongroom: subject: no emergency access to it is open")                                    \
+    X(USERS_FULL, RESOURCE_EXHAUSTED, BY_CODE,                                                     \
       "strongroom: users, roles, and permissions exceed 768 KiB in total")                         \
-    X(USER_NAME_TOO_LONG, INVALID_ARGUMENT,                                                        \
+    X(USER_NAME_TOO_LONG, INVALID_ARGUMENT, BY_CODE,                                               \
       "strongroom: the name of a user or role is longer than 64 bytes (255 for a SPIFFE ID "       \
       "without a password)")                                                                       \
-    X(HASH_INVALID, INVALID_ARGUMENT,                                                              \
+    X(HASH_INVALID, INVALID_ARGUMENT, BY_CODE,                                                     \
       "strongroom: hashedPassword is not the base64 of a bcrypt string of cost 4 to 12")           \
-    X(SUBJECT_KEY_CHANGED, UNAVAILABLE,                                                            \
+    X(SUBJECT_KEY_CHANGED, UNAVAILABLE, AGAIN,                                                     \
       "strongroom: a subject key changed concurrently and nothing was written: try again")         \
-    X(SUBJECTS_UNKNOWN, UNAVAILABLE,                                                               \
+    X(SUBJECTS_UNKNOWN, UNAVAILABLE, AGAIN,                                                        \
       "strongroom: key: the cluster has not applied its pattern from erasure.subjects yet; "       \
       "try again")                                                                                 \
-    X(TOO_MANY_SUBJECTS, RESOURCE_EXHAUSTED,                                                       \
+    X(TOO_MANY_SUBJECTS, RESOURCE_EXHAUSTED, BY_CODE,                                              \
       "strongroom: a cluster has at most 16777216 subjects")                                       \
-    X(NOT_A_SUBJECT, INVALID_ARGUMENT,                                                             \
+    X(NOT_A_SUBJECT, INVALID_ARGUMENT, BY_CODE,                                                    \
       "strongroom: subject: does not exactly match a pattern in erasure.subjects")                 \
-    X(ERASURE_REASON, INVALID_ARGUMENT, "strongroom: reason: must have 1 to 512 bytes")            \
-    X(SUBJECT_PATTERN, INVALID_ARGUMENT,                                                           \
+    X(REASON_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: reason: must have 1 to 512 bytes")   \
+    X(SUBJECT_PATTERN, INVALID_ARGUMENT, BY_CODE,                                                  \
       "strongroom: erasure.subjects: a pattern overlaps another, or there are more than 16")       \
-    X(ERASURE_INVALID, INVALID_ARGUMENT, "strongroom: invalid change to the erasure state")        \
-    X(SUBJECT_HIDDEN, FAILED_PRECONDITION, "strongroom: key: its subject is being erased")         \
-    X(SUBJECT_NOT_HIDDEN, FAILED_PRECONDITION,                                                     \
+    X(ERASURE_INVALID, INVALID_ARGUMENT, BY_CODE,                                                  \
+      "strongroom: invalid change to the erasure state")                                           \
+    X(ERASURE_NOT_DUE, INVALID_ARGUMENT, BY_CODE,                                                  \
+      "strongroom: the grace period of the erasure has not ended")                                 \
+    X(SUBJECT_HIDDEN, FAILED_PRECONDITION, BY_CODE,                                                \
+      "strongroom: key: its subject is being erased")                                              \
+    X(SUBJECT_NOT_HIDDEN, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: subject: it has no erasure in its grace period")                                \
-    X(SUBJECT_TOO_LARGE, FAILED_PRECONDITION,                                                      \
+    X(SUBJECT_TOO_LARGE, FAILED_PRECONDITION, BY_CODE,                                             \
       "strongroom: subject: its records exceed about 30 MiB or 80000 keys: delete some, "          \
       "then erase it")                                                                             \
-    X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
+    X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED, BY_CODE,                                                \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
-    X(SECOND_APPROVER, PERMISSION_DENIED,                                                          \
+    X(SECOND_APPROVER, PERMISSION_DENIED, BY_CODE,                                                 \
       "strongroom: the action must be confirmed by an identity in cluster.administrators "         \
       "other than its requester")                                                                  \
-    X(NOT_A_FORMER_HOLDER, NOT_FOUND, "strongroom: id: not a former key holder")                   \
-    X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \
+    X(NOT_A_FORMER_HOLDER, NOT_FOUND, BY_CODE, "strongroom: id: not a former key holder")          \
+    X(LOCK_KEY_CHANGED, UNAVAILABLE, BY_CODE,                                                      \
       "strongroom: the key was written during its release and was not deleted: try again")         \
-    X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \
-    X(STREAM_FILTER, UNIMPLEMENTED, "RangeStream does not support revision filters")               \
-    X(NO_DOWNGRADE, UNIMPLEMENTED,                                                                 \
+    X(STREAM_SORT, UNIMPLEMENTED, BY_CODE, "RangeStream does not support custom sort orders")      \
+    X(STREAM_FILTER, UNIMPLEMENTED, BY_CODE, "RangeStream does not support revision filters")      \
+    X(NO_DOWNGRADE, UNIMPLEMENTED, BY_CODE,                                                        \
       "strongroom: no downgrade preparation is needed: nodes of an older version can join "        \
       "whenever cluster.max_feature_level allows it")                                              \
-    X(TOO_MANY_LEASES, RESOURCE_EXHAUSTED, "strongroom: a cluster has at most 1048576 leases")     \
-    X(EXPORT_DENIED, PERMISSION_DENIED,                                                            \
+    X(TOO_MANY_LEASES, RESOURCE_EXHAUSTED, BY_CODE,                                                \
+      "strongroom: a cluster has at most 1048576 leases")                                          \
+    X(EXPORT_DENIED, PERMISSION_DENIED, BY_CODE,                                                   \
       "strongroom: an etcd snapshot is unencrypted and requires the role `export`, which even "    \
       "root must be granted")                                                                      \
-    X(TIME_COMPACTED, OUT_OF_RANGE, "strongroom: the history of that time has been compacted")     \
-    X(ATTRIBUTION_REQUIRED, PERMISSION_DENIED,                                                     \
+    X(TIME_COMPACTED, OUT_OF_RANGE, BY_CODE,                                                       \
+      "strongroom: the history of that time has been compacted")                                   \
+    X(ATTRIBUTION_REQUIRED, PERMISSION_DENIED, BY_CODE,                                            \
       "strongroom: a role requires the metadata on-behalf-of and purpose for these keys")          \
-    X(REGION_NO_STANDBY, FAILED_PRECONDITION, "strongroom: the region has no standby")             \
-    X(REGION_NOT_ALLOWED, FAILED_PRECONDITION, "strongroom: the region is not an allowed region")  \
-    X(MEMBER_IS_STANDBY, FAILED_PRECONDITION,                                                      \
+    X(REGION_NO_STANDBY, FAILED_PRECONDITION, BY_CODE, "strongroom: the region has no standby")    \
+    X(REGION_NOT_ALLOWED, FAILED_PRECONDITION, BY_CODE,                                            \
+      "strongroom: the region is not an allowed region")                                           \
+    X(MEMBER_NO_REGION, INVALID_ARGUMENT, BY_CODE,                                                 \
+      "strongroom: a switchover requires that every voter has a region")                           \
+    X(MEMBER_IS_STANDBY, FAILED_PRECONDITION, BY_CODE,                                             \
       "strongroom: only a switchover or a promotion makes a standby a voter")                      \
-    X(PROMOTION_PENDING, UNAVAILABLE,                                                              \
+    X(PROMOTION_INVALID, INVALID_ARGUMENT, BY_CODE,                                                \
+      "strongroom: the promotion is malformed, is in the wrong log entry, or leaves no voter")     \
+    X(CONTROL_ROWS_INVALID, INVALID_ARGUMENT, BY_CODE,                                             \
+      "strongroom: the control rows are malformed, or do not follow a promotion")                  \
+    X(PROMOTION_PENDING, UNAVAILABLE, ELSEWHERE,                                                   \
       "strongroom: the node has not applied the promotion of its cluster yet")                     \
-    X(FAILOVER_DENIED, PERMISSION_DENIED,                                                          \
+    X(FAILOVER_DENIED, PERMISSION_DENIED, BY_CODE,                                                 \
       "strongroom: the certificate is not in cluster.failover_operators")                          \
-    X(NOT_FROM_STANDBY, UNAVAILABLE,                                                               \
+    X(NOT_FROM_STANDBY, UNAVAILABLE, ELSEWHERE,                                                    \
       "strongroom: a standby accepts no administrative command; call a voter")                     \
-    X(SHARE_EXCEEDED, RESOURCE_EXHAUSTED, "strongroom: the identity has used up its share")        \
-    X(THROTTLED, UNAVAILABLE, "strongroom: the identity is throttled for exceeding its share")     \
-    X(REQUEST_CANCELED, ABORTED, "strongroom: the request was canceled, and had no effect")        \
-    X(OTHER_CLUSTER, FAILED_PRECONDITION, "strongroom: the node belongs to another cluster")       \
-    X(PAGE_TOKEN, INVALID_ARGUMENT, "strongroom: page_token: it is not from this request")         \
-    X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")             \
-    X(POLICY_INVALID, INVALID_ARGUMENT, "strongroom: invalid change to the policy")                \
-    X(POLICY_UNKNOWN, UNAVAILABLE, "strongroom: the node does not have the cluster's policy yet")  \
-    X(POLICY_DROPS_SUBJECTS, FAILED_PRECONDITION,                                                  \
+    X(SHARE_EXCEEDED, RESOURCE_EXHAUSTED, BY_CODE,                                                 \
+      "strongroom: the identity has used up its share")                                            \
+    X(THROTTLED, UNAVAILABLE, AGAIN,                                                               \
+      "strongroom: the identity is throttled for exceeding its share")                             \
+    X(REQUEST_CANCELED, ABORTED, SETTLED,                                                          \
+      "strongroom: the request was canceled, and had no effect")                                   \
+    X(OTHER_CLUSTER, FAILED_PRECONDITION, BY_CODE,                                                 \
+      "strongroom: the node belongs to another cluster")                                           \
+    X(PAGE_TOKEN, INVALID_ARGUMENT, BY_CODE,                                                       \
+      "strongroom: page_token: it is not from this request")                                       \
+    X(COMPRESSION_INVALID, INTERNAL, BY_CODE, "strongroom: invalid sizes of compressed values")    \
+    X(POLICY_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: invalid change to the policy")       \
+    X(POLICY_UNKNOWN, UNAVAILABLE, WHEN_READY,                                                     \
+      "strongroom: the node does not have the cluster's policy yet")                               \
+    X(POLICY_DROPS_SUBJECTS, FAILED_PRECONDITION, BY_CODE,                                         \
       "strongroom: erasure.subjects: a pattern cannot be removed")                                 \
-    X(POLICY_EXCLUDES_MEMBER, FAILED_PRECONDITION,                                                 \
+    X(TOO_MANY_RETAINED, INVALID_ARGUMENT, BY_CODE,                                                \
+      "strongroom: storage.retention: a cluster retains the history of at most 64 patterns")       \
+    X(POLICY_EXCLUDES_MEMBER, FAILED_PRECONDITION, BY_CODE,                                        \
       "strongroom: backup.allowed_regions: a member is in another region")                         \
-    X(KEY_INTERNAL, INVALID_ARGUMENT, "strongroom: key: its prefix is reserved for the server")    \
-    X(BLOB_DESCRIPTOR, INVALID_ARGUMENT,                                                           \
+    X(KEY_INTERNAL, INVALID_ARGUMENT, BY_CODE,                                                     \
+      "strongroom: key: its prefix is reserved for the server")                                    \
+    X(BLOB_DESCRIPTOR, INVALID_ARGUMENT, BY_CODE,                                                  \
       "strongroom: value: a blob's descriptor cannot be written; copy or move the blob")           \
-    X(BLOB_SOURCE, INVALID_ARGUMENT,                                                               \
+    X(BLOB_SOURCE, INVALID_ARGUMENT, BY_CODE,                                                      \
       "strongroom: blob: needs either upload or copy, and excludes value and ignore_value")        \
-    X(BLOB_ARGUMENT, INVALID_ARGUMENT,                                                             \
+    X(BLOB_SOURCE_CHANGED, UNAVAILABLE, AGAIN,                                                     \
+      "strongroom: the source of a blob changed concurrently: nothing was written; try again")     \
+    X(BLOB_ARGUMENT, INVALID_ARGUMENT, BY_CODE,                                                    \
       "strongroom: invalid offset, size, revision, or ttl; a blob has up to 32768 chunks of 1 "    \
       "MiB")                                                                                       \
-    X(BLOB_NOT_FOUND, NOT_FOUND, "strongroom: blob not found")                                     \
-    X(NOT_A_BLOB, INVALID_ARGUMENT, "strongroom: the record is not a blob")                        \
-    X(UPLOAD_NOT_FOUND, NOT_FOUND,                                                                 \
+    X(BLOB_NOT_FOUND, NOT_FOUND, BY_CODE, "strongroom: blob not found")                            \
+    X(NOT_A_BLOB, INVALID_ARGUMENT, BY_CODE, "strongroom: the record is not a blob")               \
+    X(UPLOAD_NOT_FOUND, NOT_FOUND, BY_CODE,                                                        \
       "strongroom: the upload is closed or expired, or belongs to another user or key")            \
-    X(UPLOAD_INCOMPLETE, FAILED_PRECONDITION,                                                      \
+    X(UPLOAD_INCOMPLETE, FAILED_PRECONDITION, BY_CODE,                                             \
       "strongroom: the chunks of the upload do not match its size")                                \
-    X(UPLOAD_CONFLICT, FAILED_PRECONDITION,                                                        \
+    X(UPLOAD_CONFLICT, FAILED_PRECONDITION, BY_CODE,                                               \
       "strongroom: the upload has other data at this offset")                                      \
-    X(DICTIONARY_INVALID, INVALID_ARGUMENT,                                                        \
+    X(DICTIONARY_INVALID, INVALID_ARGUMENT, BY_CODE,                                               \
       "strongroom: content: not a zstd dictionary of at most 128 KiB")                             \
-    X(DICTIONARY_NAME, INVALID_ARGUMENT,                                                           \
+    X(DICTIONARY_NAME, INVALID_ARGUMENT, BY_CODE,                                                  \
       "strongroom: name: must be 1 to 63 of a-z, 0-9, and inner '-'")                              \
-    X(DICTIONARY_EXISTS, FAILED_PRECONDITION,                                                      \
+    X(DICTIONARY_EXISTS, FAILED_PRECONDITION, BY_CODE,                                             \
       "strongroom: content: another dictionary has the same ID")                                   \
-    X(DICTIONARIES_FULL, FAILED_PRECONDITION,                                                      \
+    X(DICTIONARIES_FULL, FAILED_PRECONDITION, BY_CODE,                                             \
       "strongroom: a cluster holds at most 128 dictionaries, of 1.5 MiB in total")                 \
-    X(DICTIONARY_MISSING, FAILED_PRECONDITION,                                                     \
+    X(DICTIONARY_MISSING, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: storage.dictionaries: no such name and version; add the dictionary first")      \
-    X(DICTIONARY_NOT_FOUND, NOT_FOUND, "strongroom: no dictionary has this name and version")      \
-    X(DICTIONARY_PERMANENT, FAILED_PRECONDITION,                                                   \
+    X(DICTIONARY_NOT_FOUND, NOT_FOUND, BY_CODE,                                                    \
+      "strongroom: no dictionary has this name and version")                                       \
+    X(DICTIONARY_PERMANENT, FAILED_PRECONDITION, BY_CODE,                                          \
       "strongroom: a policy has named this dictionary, so stored values may need it")              \
-    X(BLOB_CONDITION, FAILED_PRECONDITION, "strongroom: the record does not meet the condition")   \
-    X(INDEX_DUPLICATE, FAILED_PRECONDITION,                                                        \
+    X(BLOB_CONDITION, FAILED_PRECONDITION, BY_CODE,                                                \
+      "strongroom: the record does not meet the condition")                                        \
+    X(INDEX_DUPLICATE, FAILED_PRECONDITION, BY_CODE,                                               \
       "strongroom: another record has this value in a unique index")                               \
-    X(INDEX_VALUE, INVALID_ARGUMENT,                                                               \
+    X(INDEX_VALUE, INVALID_ARGUMENT, BY_CODE,                                                      \
       "strongroom: value: cannot be indexed: the JSON is malformed, ambiguous, too deep, or has "  \
       "too many values")                                                                           \
-    X(INDEX_INVALID, INVALID_ARGUMENT,                                                             \
+    X(INDEX_INVALID, INVALID_ARGUMENT, BY_CODE,                                                    \
       "strongroom: invalid name, key pattern, or field of an index")                               \
-    X(INDEX_EXISTS, FAILED_PRECONDITION,                                                           \
+    X(INDEX_EXISTS, FAILED_PRECONDITION, BY_CODE,                                                  \
       "strongroom: an index of this name has another definition, or is being dropped")             \
-    X(INDEX_NOT_FOUND, NOT_FOUND, "strongroom: no index has this name")                            \
-    X(INDEX_NOT_READY, FAILED_PRECONDITION,                                                        \
+    X(INDEX_NOT_FOUND, NOT_FOUND, BY_CODE, "strongroom: no index has this name")                   \
+    X(INDEX_NOT_READY, FAILED_PRECONDITION, BY_CODE,                                               \
       "strongroom: the index is being built or dropped, or has failed")                            \
-    X(TOO_MANY_INDEXES, FAILED_PRECONDITION, "strongroom: a cluster has at most 64 indexes")       \
-    X(FIND_INVALID, INVALID_ARGUMENT,                                                              \
+    X(TOO_MANY_INDEXES, FAILED_PRECONDITION, BY_CODE,                                              \
+      "strongroom: a cluster has at most 64 indexes")                                              \
+    X(FIND_INVALID, INVALID_ARGUMENT, BY_CODE,                                                     \
       "strongroom: a lookup takes a value, bounds of at most 128 bytes, or `all`, and no "         \
       "negative limit")                                                                            \
-    X(SUBJECT_HELD, FAILED_PRECONDITION, "strongroom: the subject is under a legal hold")          \
-    X(SUBJECT_NOT_HELD, FAILED_PRECONDITION,                                                       \
+    X(SUBJECT_HELD, FAILED_PRECONDITION, BY_CODE, "strongroom: the subject is under a legal hold") \
+    X(SUBJECT_NOT_HELD, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: the subject is not under a legal hold of this case")                            \
-    X(SUBJECT_CHANGED, FAILED_PRECONDITION,                                                        \
+    X(SUBJECT_CHANGED, FAILED_PRECONDITION, BY_CODE,                                               \
       "strongroom: the subject has been written since it was listed")                              \
-    X(TOO_MANY_HOLDS, FAILED_PRECONDITION,                                                         \
+    X(TOO_MANY_HOLDS, FAILED_PRECONDITION, BY_CODE,                                                \
       "strongroom: too many legal holds: release some, or hold a prefix instead")                  \
-    X(HOLD_NAME, INVALID_ARGUMENT,                                                                 \
+    X(HOLD_NAME, INVALID_ARGUMENT, BY_CODE,                                                        \
       "strongroom: a hold or a purge takes a name of at most 4096 bytes, not a pattern")           \
-    X(REMAINDER_UNREAD, FAILED_PRECONDITION,                                                       \
+    X(REMAINDER_UNREAD, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: backups of a superseded cluster may have legal holds that this cluster lacks: " \
       "see `strongroom backup status`")                                                            \
-    X(NO_REMAINDER, NOT_FOUND,                                                                     \
+    X(NO_REMAINDER, NOT_FOUND, BY_CODE,                                                            \
       "strongroom: cluster_id: no target has a remainder of this cluster")                         \
-    X(HOLDS_CHANGED, FAILED_PRECONDITION,                                                          \
+    X(HOLDS_CHANGED, FAILED_PRECONDITION, BY_CODE,                                                 \
       "strongroom: hold_digest: the legal holds have changed: review them again")                  \
-    X(PURGE_OUTDATED, FAILED_PRECONDITION,                                                         \
+    X(PURGE_OUTDATED, FAILED_PRECONDITION, BY_CODE,                                                \
       "strongroom: a takeover has undone the correction of this record: correct it, and request "  \
       "the purge again")                                                                           \
-    X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
-    X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
+    X(ACTION_NOT_PENDING, NOT_FOUND, BY_CODE, "strongroom: id: no such action is pending")         \
+    X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED, BY_CODE,                                               \
       "strongroom: too many actions are pending: confirm or cancel some")                          \
-    X(CERTIFICATE_REVOKED, PERMISSION_DENIED, "strongroom: the client's certificate is revoked")   \
-    X(KEY_NOT_BOUND, PERMISSION_DENIED,                                                            \
+    X(CERTIFICATE_REVOKED, PERMISSION_DENIED, BY_CODE,                                             \
+      "strongroom: the client's certificate is revoked")                                           \
+    X(REQUESTER_REVOKED, FAILED_PRECONDITION, BY_CODE,                                             \
+      "strongroom: the certificate that requested this action is revoked: cancel the action")      \
+    X(KEY_NOT_BOUND, PERMISSION_DENIED, BY_CODE,                                                   \
       "strongroom: cluster.public_keys binds the certificate's name to another key")               \
-    X(IDENTITY_REVOKED, PERMISSION_DENIED, "strongroom: the client's identity is revoked")         \
-    X(ADMINISTRATOR_REVOKED, PERMISSION_DENIED,                                                    \
+    X(IDENTITY_REVOKED, PERMISSION_DENIED, BY_CODE,                                                \
+      "strongroom: the client's identity is revoked")                                              \
+    X(ADMINISTRATOR_REVOKED, PERMISSION_DENIED, BY_CODE,                                           \
       "strongroom: this administrator is revoked, and can only revoke the administrator who did "  \
       "that, whom the status page names")                                                          \
-    X(IDENTITY_INVALID, INVALID_ARGUMENT,                                                          \
+    X(IDENTITY_INVALID, INVALID_ARGUMENT, BY_CODE,                                                 \
       "strongroom: name: must have 1 to 255 bytes, and no control characters")                     \
-    X(IDENTITY_NOT_REVOKED, NOT_FOUND, "strongroom: name: this identity is not revoked")           \
-    X(LAST_ADMINISTRATOR, FAILED_PRECONDITION,                                                     \
+    X(IDENTITY_NOT_REVOKED, NOT_FOUND, BY_CODE, "strongroom: name: this identity is not revoked")  \
+    X(LAST_ADMINISTRATOR, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: cluster.administrators must list an identity that could undo this revocation")  \
-    X(TOO_MANY_REVOKED, FAILED_PRECONDITION,                                                       \
+    X(TOO_MANY_REVOKED, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: too many identities are revoked: reinstate those whose certificates have "      \
       "expired")                                                                                   \
-    X(HOLD_CASE, INVALID_ARGUMENT,                                                                 \
+    X(HOLD_CASE, INVALID_ARGUMENT, BY_CODE,                                                        \
       "strongroom: case_name: a legal hold needs the name of its case, of at most 128 bytes")      \
-    X(HOLD_PREFIX, INVALID_ARGUMENT,                                                               \
+    X(HOLD_PREFIX, INVALID_ARGUMENT, BY_CODE,                                                      \
       "strongroom: the prefix of a legal hold must be the start of a subject, without a star")     \
-    X(HOLD_EMPTY, FAILED_PRECONDITION,                                                             \
+    X(HOLD_EMPTY, FAILED_PRECONDITION, BY_CODE,                                                    \
       "strongroom: the legal hold would cover no record: check the spelling")                      \
-    X(HOLD_HAS_HISTORY, FAILED_PRECONDITION,                                                       \
+    X(HOLD_HAS_HISTORY, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: this hold retains older history than the hold on its prefix: first place a "    \
       "hold of that case on the subject")                                                          \
-    X(BLOB_OTHER_SUBJECT, INVALID_ARGUMENT,                                                        \
+    X(BLOB_OTHER_SUBJECT, INVALID_ARGUMENT, BY_CODE,                                               \
       "strongroom: a blob cannot be copied or moved into or out of a subject, because an erasure " \
       "would miss its other key: upload it to its subject")
 
 enum sr_api_error {
-#define X(name, code, text) SR_API_##name,
+#define X(name, code, retry, text) SR_API_##name,
     SR_API_ERRORS(X)
 #undef X
         SR_API_ERROR_COUNT
@@ -355,8 +422,20 @@ static inline bool sr_api_error_has_detail(enum sr_api_error error)
            error == SR_API_ACCESS_PENDING;
 }
 
+/* Whether apply has only deferred the command: its log entry had no budget left, or it was built
+ * from a blob that has changed since. The receiving node then builds and proposes it again, so
+ * apply neither audits this attempt nor stores its outcome under the request ID. */
+static inline bool sr_api_error_defers_command(enum sr_api_error error)
+{
+    return error == SR_API_ENTRY_FULL || error == SR_API_BLOB_SOURCE_CHANGED;
+}
+
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);
+enum sr_retry_class sr_api_error_retry(enum sr_api_error error);
 const char *sr_api_error_text(enum sr_api_error error);
+/* Returns the name of @error, such as "KEY_NOT_FOUND". Audit entries and deduplication entries
+ * store it, so renaming or removing an error changes those formats. */
+const char *sr_api_error_name(enum sr_api_error error);
 /* Returns the error whose message is @text, or SR_API_NONE. Some messages may be followed by
  * details. */
 enum sr_api_error sr_api_error_of_text(const char *text);

@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "proto/put_command.h"
 #include "proto/validate.h"
 
 /* Names the missing operation, or returns NULL. Unknown fields have already been rejected, so a
@@ -77,10 +76,6 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
 
 int sr_command_check(struct sr_bytes packed, struct sr_err *err)
 {
-    struct sr_put_command put;
-    if (sr_put_command_unpack(packed, &put)) {
-        return SR_OK;
-    }
     struct sr_err local = {0};
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
@@ -158,10 +153,6 @@ bool sr_command_puts(const Strongroom__Command *command)
 
 bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member)
 {
-    struct sr_put_command put;
-    if (sr_put_command_unpack(packed, &put)) {
-        return true;
-    }
     SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     const Strongroom__Command *command = sr_command_unpack(&arena, packed, &(struct sr_err){0});
@@ -185,4 +176,34 @@ enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_
     sr_check(status == SR_LIMIT); /* our own commands are never malformed */
     out->size = before;
     return SR_API_REQUEST_TOO_LARGE;
+}
+
+const Strongroom__BlobUpload *sr_blob_change_upload(const Strongroom__BlobChange *change)
+{
+    switch (change->change_case) {
+    case STRONGROOM__BLOB_CHANGE__CHANGE_CREATE:
+        return change->create;
+    case STRONGROOM__BLOB_CHANGE__CHANGE_WRITE:
+        return change->write;
+    case STRONGROOM__BLOB_CHANGE__CHANGE_ABORT:
+        return change->abort;
+    default:
+        return NULL;
+    }
+}
+
+const Strongroom__ErasureErase *sr_erasure_change_request(const Strongroom__ErasureChange *change)
+{
+    switch (change->change_case) {
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE:
+        return change->erase;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL:
+        return change->cancel;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM:
+        return change->confirm;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY:
+        return change->destroy;
+    default:
+        return NULL;
+    }
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Packs and unpacks Raft log commands. A command is unpacked the same way when it is created,
- * forwarded, and applied, so nothing that cannot be applied enters the log. Puts have a fast path
- * (put_command.h). Thread-safe.
+ * forwarded, and applied, so nothing that cannot be applied enters the log. Thread-safe.
  */
 #ifndef SR_PROTO_COMMAND_H
 #define SR_PROTO_COMMAND_H
@@ -28,6 +27,8 @@
 #define SR_BACKUP_CHANGE(KIND, field, value)                                                       \
     SR_ONEOF(Strongroom__BackupChange, STRONGROOM__BACKUP_CHANGE, change, CHANGE_##KIND, field,    \
              value)
+#define SR_BLOB_CHANGE(KIND, field, value)                                                         \
+    SR_ONEOF(Strongroom__BlobChange, STRONGROOM__BLOB_CHANGE, change, CHANGE_##KIND, field, value)
 #define SR_CLUSTER_CHANGE(KIND, field, value)                                                      \
     SR_ONEOF(Strongroom__ClusterChange, STRONGROOM__CLUSTER_CHANGE, change, CHANGE_##KIND, field,  \
              value)
@@ -58,6 +59,13 @@ bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member);
 /* Packs @command and appends it to @out. Returns SR_API_REQUEST_TOO_LARGE and leaves @out unchanged
  * if it exceeds SR_REQUEST_BYTES_CEILING or needs too much memory to unpack. */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);
+
+/* Returns the upload that @change creates, writes, or aborts, or NULL for any other change. */
+const Strongroom__BlobUpload *sr_blob_change_upload(const Strongroom__BlobChange *change);
+
+/* Returns the subject and the reason if @change requests, cancels, confirms, or carries out an
+ * erasure, or NULL for any other change. */
+const Strongroom__ErasureErase *sr_erasure_change_request(const Strongroom__ErasureChange *change);
 
 /* Whether @command may store a value or a part of an upload. */
 bool sr_command_puts(const Strongroom__Command *command);

@@ -257,6 +257,8 @@
 #define SR_PENDING_ACTIONS_MAX 16
 /* A pending change of a user or a role, packed. */
 #define SR_PENDING_ACCESS_BYTES_MAX 4096
+/* The most entries of SupersededBackups.newest. */
+#define SR_NEWEST_BACKUPS_MAX 2
 /* Emergency accesses within 24 hours, of all administrators together. */
 #define SR_EMERGENCIES_MAX 32
 /* The subject of an emergency access. */

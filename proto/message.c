@@ -311,3 +311,33 @@ void sr_message_free(void *message)
 {
     protobuf_c_message_free_unpacked(message, NULL);
 }
+
+void sr_message_set_oneof(ProtobufCMessage *message, ProtobufCMessage *value)
+{
+    unsigned matches = 0;
+    for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+        if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
+            field->descriptor == value->descriptor) {
+            memcpy((char *)message + field->quantifier_offset, &field->id, sizeof(field->id));
+            memcpy((char *)message + field->offset, &value, sizeof(ProtobufCMessage *));
+            matches++;
+        }
+    }
+    sr_check(matches == 1);
+}
+
+const ProtobufCMessage *sr_message_get_oneof(const ProtobufCMessage *message)
+{
+    const ProtobufCMessage *value = NULL;
+    for (unsigned i = 0; value == NULL && i < message->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+        if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
+            field->type == PROTOBUF_C_TYPE_MESSAGE &&
+            memcmp((const char *)message + field->quantifier_offset, &field->id,
+                   sizeof(field->id)) == 0) {
+            memcpy(&value, (const char *)message + field->offset, sizeof(ProtobufCMessage *));
+        }
+    }
+    return value;
+}

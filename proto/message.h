@@ -36,6 +36,12 @@ static inline ProtobufCBinaryData sr_binary_from(struct sr_bytes bytes)
         sr_built;                                                                                  \
     })
 
+/* Sets a oneof of @message to @value, which it borrows. Exactly one member of its oneofs must have
+ * the type of @value. This is for code that knows the type only at run time. */
+void sr_message_set_oneof(ProtobufCMessage *message, ProtobufCMessage *value);
+/* Returns the message in the only oneof of @message, or NULL if that holds no message. */
+const ProtobufCMessage *sr_message_get_oneof(const ProtobufCMessage *message);
+
 /* Packs @message at the end of @out. Returns the new bytes, which are valid until @out changes. */
 struct sr_bytes sr_message_append(struct sr_buf *out, const ProtobufCMessage *message);
 /* Returns a deep copy of @message, for one owner (proto/shared.h has the kind for several). Release

@@ -6,7 +6,3 @@ endfunction()
 
 strongroom_example(election election.c)
 strongroom_example(bulk-import bulk_import.c)
-if(libmicrohttpd_FOUND)
-    strongroom_example(care-service care/changes.c care/letters.c care/main.c care/page.c care/people.c care/records.c)
-    target_link_libraries(care-service PRIVATE PkgConfig::libmicrohttpd PkgConfig::jansson)
-endif()

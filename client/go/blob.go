@@ -20,9 +20,9 @@ const chunkSize = 1 << 20
 
 // The messages are those of the server.
 var (
-	ErrNotFound      = errors.New("strongroom: blob not found")
-	ErrNotBlob       = errors.New("strongroom: the record is not a blob")
-	ErrUploadExpired = errors.New("strongroom: the upload is closed or expired, or belongs to another user or key")
+	ErrNotFound      = errors.New(textBlobNotFound)
+	ErrNotBlob       = errors.New(textNotABlob)
+	ErrUploadExpired = errors.New(textUploadNotFound)
 )
 
 // IsBlob reports whether a record's value only describes a blob, which [Client.OpenBlob] reads.
@@ -38,7 +38,7 @@ func blobError(err error) error {
 }
 
 func (c *Client) callBlob(ctx context.Context, method string, request message) (fields, error) {
-	response, err := c.callWithKeys(idempotent(ctx), "/strongroom.v1.Blob/"+method, request)
+	response, err := c.callWithKeys(idempotent(ctx), method, request)
 	return response, clientv3.ContextError(ctx, blobError(err))
 }
 
@@ -52,12 +52,12 @@ type Blob struct {
 // OpenBlob opens the blob at key as of a revision (0: the newest). Later changes to the key do not affect it, until
 // the history is compacted. Its reads use ctx.
 func (c *Client) OpenBlob(ctx context.Context, key string, revision int64) (*Blob, error) {
-	info, err := c.callBlob(ctx, "Read", message{}.text(1, key).number(2, uint64(revision)))
+	info, err := c.callBlob(ctx, methodBlobRead, message{}.text(1, key).number(2, uint64(revision)))
 	if err != nil {
 		return nil, err
 	}
 	reader := &chunkReader{load: func(offset int64) (fields, error) {
-		return c.callBlob(ctx, "Read",
+		return c.callBlob(ctx, methodBlobRead,
 			message{}.text(1, key).number(2, info.numbers[4]).number(3, uint64(offset)).number(4, chunkSize))
 	}}
 	return &Blob{io.NewSectionReader(reader, 0, int64(info.numbers[2])), int64(info.numbers[4]), []byte(info.text(3))}, nil

@@ -92,7 +92,7 @@ func reportsToCaller(option grpc.CallOption) bool {
 }
 
 func wasCanceled(err error) bool {
-	return status.Code(err) == codes.Aborted && mentions(err, []string{"the request was canceled"})
+	return status.Code(err) == codes.Aborted && hasText(err, textRequestCanceled)
 }
 
 // next returns the ID with which a repeat continues if w was canceled. All repeats of w derive the same one.

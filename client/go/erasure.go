@@ -31,7 +31,7 @@ type Erasure struct {
 // Erase hides a subject, such as "person/4711/", at once. After the cluster's grace period, its records are deleted
 // and its key is destroyed. The audit log stores reason, so it must not identify the person.
 func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, error) {
-	response, err := c.callWithKeys(ctx, methodErase, message{}.text(1, subject).text(2, reason))
+	response, err := c.callWithKeys(ctx, methodErasureErase, message{}.text(1, subject).text(2, reason))
 	if err != nil {
 		return Erasure{}, clientv3.ContextError(ctx, err)
 	}
@@ -57,12 +57,12 @@ func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
 // Hold places a case's legal hold on a subject, which blocks or cancels its erasure, and retains its history. It is for
 // administrators and privacy officers, and fails if the subject has no records.
 func (c *Client) Hold(ctx context.Context, subject, caseName, reason string) error {
-	_, err := c.callWithKeys(ctx, methodHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
+	_, err := c.callWithKeys(ctx, methodPolicyHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
 	return clientv3.ContextError(ctx, err)
 }
 
 // ReleaseHold requests the release of a case's hold. It returns the ID of the pending action, or 0 if the hold is released.
 func (c *Client) ReleaseHold(ctx context.Context, subject, caseName, reason string) (uint64, error) {
-	response, err := c.callWithKeys(ctx, methodReleaseHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
+	response, err := c.callWithKeys(ctx, methodPolicyReleaseHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
 	return response.numbers[3], clientv3.ContextError(ctx, err)
 }

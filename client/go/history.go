@@ -32,7 +32,7 @@ type Change struct {
 // error wraps rpctypes.ErrCompacted and names the oldest available time.
 func (c *Client) RevisionAt(ctx context.Context, at time.Time) (int64, error) {
 	request := message{}.number(1, uint64(max(at.UnixMilli(), 0)))
-	response, err := call(ctx, c.ActiveConnection(), methodRevisionAt, request)
+	response, err := call(ctx, c.ActiveConnection(), methodHistoryRevisionAt, request)
 	if status.Code(err) == codes.OutOfRange {
 		return 0, fmt.Errorf("%s: %w", status.Convert(err).Message(), rpctypes.ErrCompacted)
 	}
@@ -66,7 +66,7 @@ func (c *Client) History(ctx context.Context, key string, options ...clientv3.Op
 			if !op.IsKeysOnly() {
 				request = request.number(4, 1)
 			}
-			page, err := c.callWithKeys(ctx, methodHistory, request)
+			page, err := c.callWithKeys(ctx, methodHistoryList, request)
 			if err != nil {
 				yield(Change{}, clientv3.ContextError(ctx, err))
 				return

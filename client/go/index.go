@@ -16,7 +16,7 @@ import (
 )
 
 // ErrDuplicate means that a write violates a unique index, and had no effect. Test for it with [errors.Is].
-var ErrDuplicate = errors.New("strongroom: another record has this value in a unique index")
+var ErrDuplicate = errors.New(textIndexDuplicate)
 
 // Query selects records through an index, which `strongroom index create` defines.
 type Query struct {
@@ -66,7 +66,7 @@ func (c *Client) FindPage(ctx context.Context, query Query) ([]*mvccpb.KeyValue,
 	if query.Range != nil {
 		request = request.text(3, query.Range.Start).text(4, query.Range.End)
 	}
-	page, err := c.callWithKeys(ctx, methodFind, request)
+	page, err := c.callWithKeys(ctx, methodIndexFind, request)
 	if err != nil {
 		return nil, "", clientv3.ContextError(ctx, err)
 	}

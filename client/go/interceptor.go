@@ -99,8 +99,8 @@ func (i *Interceptor) Unary(ctx context.Context, method string, request, reply a
 	send := func(ctx context.Context) error {
 		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
 	}
-	if strings.HasPrefix(method, "/strongroom.v1.History/") || method == methodErasureQuery || method == methodFind ||
-		ctx.Value(idempotentKey{}) != nil {
+	if method == methodHistoryRevisionAt || method == methodHistoryList || method == methodErasureQuery ||
+		method == methodIndexFind || ctx.Value(idempotentKey{}) != nil {
 		return i.retry(ctx, send, isTransient)
 	}
 	if !isWrite(method, request) {
@@ -152,7 +152,7 @@ func (i *Interceptor) newWrite(ctx context.Context, conn *grpc.ClientConn) (writ
 // probe finds out whether the server is Strongroom. The call passes through clientv3's interceptor, which logs in
 // again if the token has expired.
 func (i *Interceptor) probe(ctx context.Context, conn *grpc.ClientConn) error {
-	_, err := call(ctx, conn, methodRevisionAt, message{}.number(1, 1<<62))
+	_, err := call(ctx, conn, methodHistoryRevisionAt, message{}.number(1, 1<<62))
 	switch status.Code(err) {
 	case codes.OK:
 		i.server.Store(serverStrongroom)
@@ -180,16 +180,16 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 		attempt, cancel := context.WithDeadline(attempt, w.created.Add(repeatWindow))
 		defer cancel()
 		err := send(attempt)
-		isUnknown = isUnknown || !(isRejection(err) || mentions(err, noEffect))
+		isUnknown = isUnknown || !(isRejection(err) || isTransientRejection(err))
 		return err
 	}, func(err error) bool {
 		// If an earlier attempt may have arrived, clientv3 must not handle an expired token: it would get a new ID.
-		return isTransient(err) || isUnknown && mentions(err, staleToken) && i.probe(ctx, conn) == nil
+		return isTransient(err) || isUnknown && needsLogin(err) && i.probe(ctx, conn) == nil
 	})
 	switch code := status.Code(err); {
-	case code == codes.AlreadyExists && mentions(err, []string{"took effect"}):
+	case code == codes.AlreadyExists && hasText(err, textResultNotStored):
 		return ErrResponseLost
-	case mentions(err, []string{ErrDuplicate.Error()}):
+	case hasText(err, textIndexDuplicate):
 		_, detail, _ := strings.Cut(status.Convert(err).Message(), ErrDuplicate.Error())
 		return fmt.Errorf("%w%s", ErrDuplicate, detail)
 	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange || wasCanceled(err):
@@ -221,24 +221,26 @@ func (i *Interceptor) retry(ctx context.Context, send func(context.Context) erro
 	return err
 }
 
-var (
-	noEffect = []string{"etcdserver: no leader", "etcdserver: leader changed", "etcdserver: server stopped",
-		"older than auth.max_staleness", "a standby accepts no administrative command",
-		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
-		"not supported for learner", "subject key changed", "too many expensive writes", "has not applied its pattern",
-		"has not enabled authentication", "has not applied the promotion", "does not have the cluster's policy",
-		"etcdserver: too many requests", "identity is throttled", otherCluster}
-	staleToken = []string{"invalid auth token", "revision of auth store is old", "user name is empty"}
-)
-
-func mentions(err error, texts []string) bool {
+// hasText reports whether the server has returned one of the errors in texts. Details may follow the message.
+func hasText(err error, texts ...string) bool {
 	message := status.Convert(err).Message()
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(message, text) })
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(message, text) })
+}
+
+// needsLogin reports whether clientv3 responds to err by logging in again.
+func needsLogin(err error) bool {
+	return hasText(err, textInvalidToken, textAuthRevisionOld, textUserEmpty)
+}
+
+// isTransientRejection reports whether the attempt had no effect, and the same request may succeed later or on another
+// node. That excludes a stale token, because each further attempt would carry the same one.
+func isTransientRejection(err error) bool {
+	return hasText(err, retriedTexts...) && !needsLogin(err) || isOtherCluster(err)
 }
 
 // gRPC returns Canceled once the client is closed, so that is not transient.
 func isTransient(err error) bool {
-	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded || mentions(err, noEffect)
+	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded || isTransientRejection(err)
 }
 
 // isRejection reports whether the code shows that the attempt had no effect.
@@ -248,7 +250,7 @@ func isRejection(err error) bool {
 		codes.PermissionDenied, codes.Unauthenticated, codes.Unimplemented, codes.DataLoss:
 		return true
 	case codes.ResourceExhausted: // unless it is the client's limit on the size of responses
-		return !mentions(err, []string{"received message larger than max"})
+		return !strings.Contains(status.Convert(err).Message(), "received message larger than max")
 	}
 	return err == ErrReplaced
 }
@@ -263,7 +265,8 @@ func isWrite(method string, request any) bool {
 	case *pb.TxnRequest:
 		return txnWrites(request)
 	}
-	return method == methodErase || method == methodErasureCancel || method == methodHold || method == methodReleaseHold
+	return method == methodErasureErase || method == methodErasureCancel || method == methodPolicyHold ||
+		method == methodPolicyReleaseHold
 }
 
 func txnWrites(txn *pb.TxnRequest) bool {

@@ -33,7 +33,7 @@ func scripted(t *testing.T, probe error, script ...error) (*Client, func() []str
 	var ids []string
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) (err error) {
 		mutex.Lock()
-		if method, _ := grpc.MethodFromServerStream(stream); method == methodRevisionAt {
+		if method, _ := grpc.MethodFromServerStream(stream); method == methodHistoryRevisionAt {
 			err = probe
 		} else if method == "/etcdserverpb.KV/Put" {
 			if len(ids) < len(script) {
@@ -98,6 +98,14 @@ func TestARejectionResolvesOnlyItsOwnAttempt(t *testing.T) {
 	equal(t, len(ids()), sent)
 }
 
+func TestATransientRejectionLeavesTheOutcomeKnown(t *testing.T) {
+	for _, text := range []string{textLoginsBusy, textMemberLeaving, textQuarantined, textThrottled + ": details"} {
+		client, _ := scripted(t, nil, status.Error(codes.Unavailable, text), rpctypes.ErrGRPCPermissionDenied)
+		_, err := client.Put(t.Context(), "k", "v")
+		equal(t, err, rpctypes.ErrPermissionDenied)
+	}
+}
+
 func TestCancellationLeavesTheOutcomeUnknown(t *testing.T) {
 	client, ids := scripted(t, nil, errSilent, errSilent, errSilent)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -112,7 +120,7 @@ func TestCancellationLeavesTheOutcomeUnknown(t *testing.T) {
 }
 
 func TestALostResponseIsReported(t *testing.T) {
-	client, _ := scripted(t, nil, errLost, status.Error(codes.AlreadyExists, "the request with this ID took effect"))
+	client, _ := scripted(t, nil, errLost, status.Error(codes.AlreadyExists, textResultNotStored))
 	_, err := client.Put(t.Context(), "k", "v")
 	equal(t, err, ErrResponseLost)
 }

@@ -24,10 +24,7 @@ import (
 // may lack writes that the old one acknowledged. Discard what you have read, and create a new client.
 var ErrReplaced = errors.New("strongroom: the cluster was replaced")
 
-const (
-	confirmReplacement = 3 * time.Second // so that one wrong endpoint is not mistaken for it
-	otherCluster       = "belongs to another cluster"
-)
+const confirmReplacement = 3 * time.Second // so that one wrong endpoint is not mistaken for it
 
 type binding struct {
 	id        atomic.Uint64
@@ -41,7 +38,7 @@ func (b *binding) context(ctx context.Context) context.Context {
 	return ctx
 }
 
-func isOtherCluster(err error) bool { return err != nil && mentions(err, []string{otherCluster}) }
+func isOtherCluster(err error) bool { return err != nil && hasText(err, textOtherCluster) }
 
 // check takes the result of one attempt. Another cluster's rejection becomes transient, and later ErrReplaced.
 func (b *binding) check(reply any, err error) error {

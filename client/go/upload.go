@@ -39,7 +39,7 @@ func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (int64
 // for Do or a transaction within ten minutes. The options are WithLease and WithPrevKV.
 func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
 	options ...clientv3.OpOption) (clientv3.Op, error) {
-	created, err := c.callBlob(ctx, "Create", message{}.text(1, key))
+	created, err := c.callBlob(ctx, methodBlobCreate, message{}.text(1, key))
 	if err != nil {
 		return clientv3.Op{}, err
 	}
@@ -48,7 +48,7 @@ func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()
-		c.callBlob(ctx, "Abort", upload) // if this fails, the upload expires
+		c.callBlob(ctx, methodBlobAbort, upload) // if this fails, the upload expires
 		return clientv3.Op{}, err
 	}
 	return opPutBlob(key, message{}.text(1, created.text(2)).number(2, size), options), nil
@@ -108,7 +108,7 @@ func (c *Client) writeChunks(ctx context.Context, upload message, data io.Reader
 			total += uint64(size)
 			slots <- struct{}{}
 			running.Go(func() {
-				if _, err := c.callBlob(ctx, "Write", request); err != nil {
+				if _, err := c.callBlob(ctx, methodBlobWrite, request); err != nil {
 					fail(err)
 				}
 				<-slots

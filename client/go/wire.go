@@ -13,17 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-const (
-	methodRevisionAt    = "/strongroom.v1.History/RevisionAt"
-	methodHistory       = "/strongroom.v1.History/List"
-	methodFind          = "/strongroom.v1.Index/Find"
-	methodErase         = "/strongroom.v1.Erasure/Erase"
-	methodErasureCancel = "/strongroom.v1.Erasure/Cancel"
-	methodErasureQuery  = "/strongroom.v1.Erasure/Query"
-	methodHold          = "/strongroom.v1.Policy/Hold"
-	methodReleaseHold   = "/strongroom.v1.Policy/ReleaseHold"
-)
-
 // message is an encoded protobuf message.
 type message []byte
 

@@ -202,7 +202,7 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
         .request_id = call->is_repeat ? id : (struct strongroom_request_id){{0}}};
     call->message[0] = 0;
     call->outcome_unknown = false;
-    call->method.response = NULL;
+    call->response_type = NULL;
     call->state = state;
     call->then = then;
     sr_list_append(&client->active, &call->active);
@@ -230,7 +230,8 @@ void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_s
 }
 
 /* Returns the buffer for the @size bytes of the request, or NULL if the call has failed. */
-static uint8_t *enqueue(struct call *call, const struct method *method, unsigned traits,
+static uint8_t *enqueue(struct call *call, const char *path,
+                        const ProtobufCMessageDescriptor *response_type, unsigned traits,
                         size_t size, call_step *then)
 {
     if ((traits & CALL_HAS_ID) != 0 && (call->flags & STRONGROOM_REPEATABLE) != 0 &&
@@ -241,7 +242,8 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
     if (!activate(call, CALL_QUEUED, then)) {
         return NULL;
     }
-    call->method = *method;
+    call->path = path;
+    call->response_type = response_type;
     call->traits = traits;
     call->tries = 0;
     call->failovers = 0;
@@ -265,20 +267,27 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
     return prefix + GRPC_PREFIX_BYTES;
 }
 
-void call_send(struct call *call, const struct method *method, unsigned traits,
+void call_send(struct call *call, enum sr_method_id method, unsigned traits,
                const ProtobufCMessage *request, call_step *then)
 {
-    uint8_t *body =
-        enqueue(call, method, traits, protobuf_c_message_get_packed_size(request), then);
+    const struct sr_method *declared = sr_method(method);
+    sr_check(request->descriptor == declared->request);
+    uint8_t *body = enqueue(call, declared->path, declared->response, traits,
+                            protobuf_c_message_get_packed_size(request), then);
     if (body != NULL) {
         protobuf_c_message_pack(request, body);
     }
 }
 
-void call_send_packed(struct call *call, const struct method *method, unsigned traits,
+void call_send_empty(struct call *call, enum sr_method_id method, unsigned traits, call_step *then)
+{
+    (void)enqueue(call, sr_method(method)->path, sr_method(method)->response, traits, 0, then);
+}
+
+void call_send_packed(struct call *call, const char *path, unsigned traits,
                       struct strongroom_bytes request, call_step *then)
 {
-    uint8_t *body = enqueue(call, method, traits, request.size, then);
+    uint8_t *body = enqueue(call, path, NULL, traits, request.size, then);
     if (body != NULL && request.size > 0) {
         memcpy(body, request.data, request.size);
     }
@@ -305,7 +314,7 @@ static void unpack_response(struct call *call)
     if (is_long) {
         client_unlock(call->client);
     }
-    (void)call_unpack(call, call->method.response, packed);
+    (void)call_unpack(call, call->response_type, packed);
     if (is_long) {
         client_lock(call->client);
     }
@@ -316,7 +325,7 @@ bool call_advance(struct call *call)
     sr_check(call->state == CALL_READY);
     sr_list_remove(&call->link);
     call->state = CALL_HELD;
-    if (call_is_ok(call) && call->method.response != NULL && !call_has(call, CALL_STREAM)) {
+    if (call_is_ok(call) && call->response_type != NULL && !call_has(call, CALL_STREAM)) {
         unpack_response(call);
     }
     run_once(call, &call->then);

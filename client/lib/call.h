@@ -19,6 +19,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "client/lib/strongroom.h"
+#include "proto/methods.h"
 
 #define STREAM_WINDOW_BYTES (1 << 20) /* of HTTP/2, for the response of each call */
 
@@ -54,11 +55,6 @@ enum call_trait {
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,
     /* An internal write that is safe to retry, because lease expiry undoes it. */
     CALL_LEASED_WRITE = CALL_READ | CALL_TO_LEADER,
-};
-
-struct method {
-    const char *path;
-    const ProtobufCMessageDescriptor *response; /* NULL: leave it packed */
 };
 
 struct call;
@@ -109,7 +105,8 @@ struct call {
     bool is_opening;    /* it waits for the beginning of a stream */
 
     /* The current request. */
-    struct method method;
+    const char *path;                                /* of the gRPC method */
+    const ProtobufCMessageDescriptor *response_type; /* NULL: leave the response packed */
     unsigned traits;
     unsigned tries;
     unsigned failovers;   /* moves away from unresponsive nodes */
@@ -164,10 +161,14 @@ struct call *call_new(struct strongroom *client, void *task);
 /* The same, with a copy of @caller (may be NULL), for work that another call has caused. */
 struct call *call_new_for(struct strongroom *client, const struct strongroom_caller *caller,
                           void *task);
-/* Packs and queues @request. @then runs with `response` set, or with a failed result. */
-void call_send(struct call *call, const struct method *method, unsigned traits,
+/* Packs and queues @request, which must have the type that @method declares. @then runs with
+ * `response` set, or with a failed result. */
+void call_send(struct call *call, enum sr_method_id method, unsigned traits,
                const ProtobufCMessage *request, call_step *then);
-void call_send_packed(struct call *call, const struct method *method, unsigned traits,
+/* The same, for a request in which every field has its default value. */
+void call_send_empty(struct call *call, enum sr_method_id method, unsigned traits, call_step *then);
+/* Queues a packed @request for any gRPC @path, which is borrowed. The response stays packed. */
+void call_send_packed(struct call *call, const char *path, unsigned traits,
                       struct strongroom_bytes request, call_step *then);
 /* Wait in @list, which may be NULL, for call_finish or until @wake_ms. */
 void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_step *then);

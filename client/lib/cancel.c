@@ -34,7 +34,7 @@ static void cancel_request_id(const struct call *write)
     call->order = ++client->last_order;
     sr_list_append(&client->cancellations, &call->cancel_link);
     call_send_packed(
-        call, &(struct method){.path = write->method.path}, CALL_WRITE | CALL_CANCELS,
+        call, write->path, CALL_WRITE | CALL_CANCELS,
         (struct strongroom_bytes){(const char *)write->request.data + GRPC_PREFIX_BYTES,
                                   write->request.size - GRPC_PREFIX_BYTES},
         on_canceled);

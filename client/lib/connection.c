@@ -375,7 +375,7 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     nghttp2_nv headers[15] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
-        header(":path", call->method.path, 0),
+        header(":path", call->path, 0),
         header(":authority", strchr(endpoint->address.url, '/') + 2, constant),
         header("content-type", "application/grpc", constant),
         header("te", "trailers", constant),

@@ -12,9 +12,6 @@
 #define PAUSE_MS        200 /* after a rejected renewal */
 #define TTL_SECONDS_MAX INT64_C(9000000000)
 
-static const struct method method_renew = {"/etcdserverpb.Lease/LeaseKeepAlive",
-                                           &etcdserverpb__lease_keep_alive_response__descriptor};
-
 struct keepalive {
     struct sr_list link;
     int64_t lease;
@@ -36,8 +33,8 @@ void keepalive_renew(struct call *call, int64_t lease, call_step *then)
 {
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = lease;
-    call_send(call, &method_renew, CALL_LEASED_WRITE | (call->is_background ? CALL_URGENT : 0),
-              &request.base, then);
+    call_send(call, SR_METHOD_LEASE_KEEP_ALIVE,
+              CALL_LEASED_WRITE | (call->is_background ? CALL_URGENT : 0), &request.base, then);
 }
 
 bool keepalive_read_response(struct call *call)

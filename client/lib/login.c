@@ -17,9 +17,6 @@
 #define PAUSE_REJECTED_MS 30000 /* doubled with each rejection */
 #define DOUBLINGS_MAX     4
 
-static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
-                                                  &etcdserverpb__authenticate_response__descriptor};
-
 static void set_token(struct strongroom *client, const char *token)
 {
     struct login *login = &client->login;
@@ -96,7 +93,7 @@ void login_begin(struct strongroom *client)
     request.password = login->password;
     login->rejection[0] = 0;
     login->call->cleanup = wipe_login;
-    call_send(login->call, &method_authenticate,
+    call_send(login->call, SR_METHOD_AUTH_AUTHENTICATE,
               CALL_READ | CALL_TO_LEADER | CALL_LONG | CALL_LOGIN | CALL_URGENT, &request.base,
               on_login);
 }

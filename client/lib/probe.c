@@ -24,18 +24,11 @@
 #define INTERVAL_IDLE_MS   5000
 #define DEAD_MS            10000 /* beyond silence_ms */
 
-const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
-                                            &strongroom__v1__member_status_response__descriptor};
-const struct method method_member_list = {"/etcdserverpb.Cluster/MemberList",
-                                          &etcdserverpb__member_list_response__descriptor};
-const struct method method_status = {"/etcdserverpb.Maintenance/Status",
-                                     &etcdserverpb__status_response__descriptor};
-
-static void send_probe(struct call *call, const struct method *method, call_step *then)
+static void send_probe(struct call *call, enum sr_method_id method, call_step *then)
 {
     struct endpoint *endpoint = call->task;
     endpoint->probe = call;
-    call_send_packed(call, method, CALL_PROBE | CALL_LONG, (struct strongroom_bytes){0}, then);
+    call_send_empty(call, method, CALL_PROBE | CALL_LONG, then);
     if (call->state == CALL_QUEUED) {
         connection_send(endpoint, call);
     }
@@ -207,7 +200,7 @@ static void list_members_if_due(struct call *call, struct endpoint *endpoint)
     if (!node->is_probed || node->id == 0 ||
         node->probed_ms - node->listed_ms >= INTERVAL_IDLE_MS) {
         node->listed_ms = node->probed_ms;
-        send_probe(call, &method_member_list, on_member_list);
+        send_probe(call, SR_METHOD_ETCD_CLUSTER_MEMBER_LIST, on_member_list);
     }
 }
 
@@ -277,7 +270,7 @@ static void on_member_status(struct call *call)
         apply_member_status(endpoint, call->response);
     } else if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
         endpoint->node.is_etcd = true;
-        send_probe(call, &method_status, on_status);
+        send_probe(call, SR_METHOD_MAINTENANCE_STATUS, on_status);
     } else if (endpoint->node.is_probed || sr_api_error_of_text(call->message) != SR_API_NONE) {
         list_members_if_due(call, endpoint);
     } else { /* may be a proxy in front of etcd, which does not support request IDs */
@@ -323,8 +316,8 @@ void probe_tick(struct endpoint *endpoint)
     endpoint->node.probed_ms = client->now_ms;
     connection_ping(endpoint);
     if (endpoint->node.is_etcd) {
-        send_probe(call, &method_status, on_status);
+        send_probe(call, SR_METHOD_MAINTENANCE_STATUS, on_status);
     } else {
-        send_probe(call, &method_member_status, on_member_status);
+        send_probe(call, SR_METHOD_CLUSTER_MEMBER_STATUS, on_member_status);
     }
 }

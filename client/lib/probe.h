@@ -7,10 +7,6 @@
 
 #include "client/lib/endpoint.h"
 
-extern const struct method method_member_status;
-extern const struct method method_member_list;
-extern const struct method method_status;
-
 /* Starts a probe of the connected @endpoint, if one is due. */
 void probe_tick(struct endpoint *endpoint);
 

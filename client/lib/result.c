@@ -51,7 +51,7 @@ static const struct strongroom_result constants[] = {
         "correct the argument named in the message"),
     [RESULT_BLOCKS_COMPLETIONS] = CONSTANT(INVALID, "a blocking call is not allowed in a callback",
                                            "set options.done, or make the call on another thread"),
-    [RESULT_NULL_ARGUMENT] = CONSTANT(INVALID, "the client, stream, cache, or blob is NULL",
+    [RESULT_NULL_ARGUMENT] = CONSTANT(INVALID, "the client, stream, or blob is NULL",
                                       "check the result of the call that opened it"),
     [RESULT_TOO_MANY_CALLS] =
         CONSTANT(LIMIT, "too many calls in flight", "wait for some of them, or raise calls_max"),

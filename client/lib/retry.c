@@ -98,54 +98,43 @@ static unsigned classify_grpc_code(const struct call *call)
     }
 }
 
+static unsigned classify_declared(const struct call *call, enum sr_api_error error)
+{
+    switch (sr_api_error_retry(error)) {
+    case SR_RETRY_AGAIN:
+    case SR_RETRY_WHEN_READY:
+        return NO_EFFECT | RETRYABLE;
+    case SR_RETRY_ELSEWHERE:
+        return NO_EFFECT | RETRYABLE | AVOID_NODE;
+    case SR_RETRY_NEVER:
+        return NO_EFFECT;
+    case SR_RETRY_SETTLED:
+        return DEFINITIVE;
+    case SR_RETRY_BY_CODE:
+        break;
+    }
+    return classify_grpc_code(call);
+}
+
+/* Starts from the retry class in proto/api_error.h. The meaning of a few errors also depends on the
+ * server or on the call, which a class cannot express. */
 static unsigned classify_error(const struct call *call, enum sr_api_error error)
 {
-    bool is_etcd = call->attempt.is_to_etcd;
-    switch (error) {
-    case SR_API_NO_LEADER:
-    case SR_API_TOO_MANY_REQUESTS:
-    case SR_API_THROTTLED:
-    case SR_API_MEMBERSHIP_UNKNOWN:
-    case SR_API_BACKUP_NO_CATALOG:
-    case SR_API_MEMBER_LEAVING:
-    case SR_API_SUBJECT_KEY_CHANGED:
-    case SR_API_ENTRY_FULL:
-    case SR_API_SUBJECTS_UNKNOWN:
-    case SR_API_AUTH_PENDING:
-    case SR_API_POLICY_UNKNOWN:
-    case SR_API_LOGINS_BUSY:
-    case SR_API_AUTH_REVISION_OLD:
-        return NO_EFFECT | RETRYABLE;
-    case SR_API_NOT_FOR_LEARNER:
-    case SR_API_NOT_FROM_STANDBY:
-    case SR_API_UNHEALTHY:
-    case SR_API_QUARANTINED:
-    case SR_API_PERMISSIONS_STALE:
-    case SR_API_STORE_FAILED:
-    case SR_API_PROMOTION_PENDING:
-        return NO_EFFECT | RETRYABLE | AVOID_NODE;
-    case SR_API_LEADER_CHANGED:
-        return RETRYABLE | (is_etcd ? 0 : NO_EFFECT);
-    case SR_API_STOPPED:
-        return RETRYABLE | AVOID_NODE | (is_etcd ? 0 : NO_EFFECT);
-    case SR_API_NO_SPACE: /* etcd may have applied the write; in Strongroom, only one node may be
-                             full */
-        return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? RETRYABLE | AVOID_NODE : 0);
-    case SR_API_INDEX_DUPLICATE: /* it is stored with the request ID */
-        return NO_EFFECT | (call_has(call, CALL_HAS_ID) ? DEFINITIVE : 0);
-    case SR_API_NOT_ENOUGH_STARTED:
-        return NO_EFFECT;
-    case SR_API_RESULT_NOT_STORED:
-    case SR_API_REQUEST_ID_REUSED:
-    case SR_API_REQUEST_CANCELED:
-    case SR_API_KEY_NOT_PROVIDED:
-    case SR_API_KEY_TOO_LONG:
-    case SR_API_TOO_MANY_OPS:
-    case SR_API_DUPLICATE_KEY:
-        return DEFINITIVE;
-    default:
-        return classify_grpc_code(call);
+    unsigned flags = classify_declared(call, error);
+    /* Unlike Strongroom, etcd may have applied a write for which it returns one of these. */
+    if (call->attempt.is_to_etcd &&
+        (error == SR_API_LEADER_CHANGED || error == SR_API_STOPPED || error == SR_API_NO_SPACE)) {
+        return flags & ~(unsigned)NO_EFFECT;
     }
+    /* Perhaps only this node is full, so the call is worth trying at two others. */
+    if (error == SR_API_NO_SPACE && call->tries < 2) {
+        return flags | RETRYABLE | AVOID_NODE;
+    }
+    /* This rejection is stored with the request ID, so an earlier attempt had the same result. */
+    if (error == SR_API_INDEX_DUPLICATE && call_has(call, CALL_HAS_ID)) {
+        return flags | DEFINITIVE;
+    }
+    return flags;
 }
 
 static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)

@@ -43,12 +43,12 @@
  *
  * Replacement. A restore, recovery, or new bootstrap creates a cluster with a different ID, which
  * may lack writes that the old one acknowledged. If, for three seconds, an endpoint belongs to
- * another cluster and no node of the client's own cluster has a leader, all calls, streams, and
- * caches fail with REPLACED (a write that may have arrived fails with OUTCOME_UNKNOWN), and leases
+ * another cluster and no node of the client's own cluster has a leader, all calls and
+ * streams fail with REPLACED (a write that may have arrived fails with OUTCOME_UNKNOWN), and leases
  * and locks are no longer renewed. During those seconds, calls wait, even with STALE. New calls
  * also fail with REPLACED, unless the old cluster returns. With config->on_replaced, new calls go
  * to the new cluster instead, if it is at one of config->endpoints. You must then reopen streams
- * and caches, and reacquire locks.
+ * and reacquire locks.
  *
  * Promotion. `strongroom cluster promote` turns the standbys of a cluster into its successor, which
  * has a new ID and may lack the last writes. The client learns the standbys' addresses, and
@@ -57,7 +57,7 @@
  * With it, the client moves to the successor, and:
  * - Calls continue there, and each write still takes effect once. A blocking call may return before
  *   on_promoted has run.
- * - Streams fail with COMPACTED and revision 0, and caches reload.
+ * - Streams fail with COMPACTED and revision 0.
  * - Leases are renewed and locks are verified at once. If one was among the lost writes,
  *   strongroom_lease_wait returns EXPIRED. Calls with a fence wait for the verification.
  * - An upload that may have lost a chunk fails with EXPIRED.
@@ -110,7 +110,7 @@ void strongroom_shutdown(struct strongroom *client);
 /* Shuts down @client (may be NULL), runs the remaining completions on this thread, and frees it.
  * Waits up to half a second to leave the queues of locks whose acquisition was abandoned, and to
  * cancel request IDs. Do not call it from a completion or while other threads use the client.
- * Streams and caches may be closed later. */
+ * Streams may be closed later. */
 void strongroom_close(struct strongroom *client);
 /* Sets the password for future logins. Without this call, a rejected password is retried only after
  * 30 seconds, with a backoff of up to eight minutes. INVALID: longer than 1,023 bytes. */
@@ -206,7 +206,7 @@ enum strongroom_code strongroom_commit(struct strongroom *client, const struct s
 
 /* ---- Streams. *ret_stream is set, possibly to NULL, before the call starts; close it whatever the
  * outcome. An unread stream buffers at most one message plus 1 MiB, and then the server waits. A
- * client has at most 2,048 streams; each cache and each waiting lock counts as one. ---- */
+ * client has at most 2,048 streams; each waiting lock counts as one. ---- */
 
 /* Starts reading a range of any size, in key order and at a single revision.
  * - Options: a range, revision, KEYS_ONLY, STALE, DESCENDING; limit is the most records in a
@@ -343,29 +343,6 @@ enum strongroom_code strongroom_journal_append(struct strongroom *client,
                                                struct strongroom_bytes entry,
                                                const struct strongroom_options *options,
                                                const struct strongroom_result **ret);
-
-/* Loads all records under @prefix into memory and keeps them current, reloading after a compaction.
- * *ret_cache is set like *ret_stream.
- * - Options: limit, in bytes (default 64 MiB).
- * - Result: count, revision.
- * - Errors: LIMIT. */
-enum strongroom_code strongroom_cache_open(struct strongroom *client,
-                                           struct strongroom_bytes prefix,
-                                           struct strongroom_cache **ret_cache,
-                                           const struct strongroom_options *options,
-                                           const struct strongroom_result **ret);
-/* Reads one key from the cache, which lags like a watch. While the watch is disconnected, the call
- * waits unless STALE. To read your own write of a key under the prefix, pass its revision in the
- * options, unless it changed nothing: the call would wait for the next change.
- * - Result: one record, revision.
- * - Errors: NOT_FOUND. After LIMIT, DENIED, UNAUTHENTICATED, or REPLACED, the cache is permanently
- *   closed. */
-enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
-                                          struct strongroom_bytes key,
-                                          const struct strongroom_options *options,
-                                          const struct strongroom_result **ret);
-/* Fails waiting calls with CANCELLED and frees @cache (may be NULL). */
-void strongroom_cache_close(struct strongroom_cache *cache);
 
 /* ---- Blobs: values of up to 32 GiB, which are transferred in chunks of 1 MiB
  * (docs/blobs.md). Delete one like any record. *ret_blob is set like *ret_stream. A blob buffers

@@ -19,7 +19,6 @@ extern "C" {
 struct strongroom;        /* a client of one cluster */
 struct strongroom_txn;    /* a transaction that is being built */
 struct strongroom_stream; /* the pages of a range, or the events of a watch */
-struct strongroom_cache;  /* a local copy of records, kept current by a watch */
 struct strongroom_blob;   /* a blob that is being read or uploaded */
 
 /* The outcome of a call. A write that returns any code other than the first three had no effect,
@@ -281,7 +280,7 @@ struct strongroom_options {
     int64_t lease;
     const struct strongroom_lock *fence;        /* fail with EXPIRED unless this lock is held */
     const struct strongroom_request_id *repeat; /* see "Exactly once" */
-    /* Also for the requests that the call causes later: those of its stream, cache, or blob, and
+    /* Also for the requests that the call causes later: those of its stream or blob, and
      * the renewals and cleanup of its lease or lock. */
     const struct strongroom_caller *caller;
     uint64_t cancel_id; /* any number, for strongroom_cancel; 0: none */

@@ -51,7 +51,7 @@ def duration(ms):
     return scaled(ms, {"d": 86400000, "h": 3600000, "m": 60000, "s": 1000, "ms": 1}, "0")
 
 
-# ---- Commands, from the man pages that client/cli/manual.c writes ----
+# ---- Commands, from the man pages that cli/manual.c writes ----
 
 def read_manual(path):
     """Returns the items of a page as (macro, lines of plain text). Bold text in a description gets backticks."""
@@ -279,7 +279,7 @@ def library(functions, types):
 
 def generate(programs):
     """Returns {name of a document: its generated part}. programs is a build directory."""
-    command, daemon = programs / "client/strongroom", programs / "node/strongroomd"
+    command, daemon = programs / "cli/strongroom", programs / "node/strongroomd"
     tables = json.loads(output(programs / "docs/site/reference_tables"))
     blocks = {
         "commands": commands(command, daemon),

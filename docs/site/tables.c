@@ -64,7 +64,7 @@ int main(void)
     put_key(&json, "policy", &sr_policy_schema);
 
     sr_json_begin(&json, "errors", '[');
-#define X(name, code, text) put_error(&json, #code, text);
+#define X(name, code, retry, text) put_error(&json, #code, text);
     SR_API_ERRORS(X)
 #undef X
     sr_json_end(&json, ']');

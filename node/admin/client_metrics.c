@@ -116,12 +116,12 @@ static void put_methods(const struct sr_rpc_metrics *metrics, struct sr_buf *pag
 }
 
 const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_options *node,
-                                                    const char *path)
+                                                    enum sr_method_id id)
 {
     const struct sr_rpc_metrics *metrics = sr_rpc_metrics(node->rpc);
     for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
         const char *taken = atomic_load_explicit(&metrics->methods[i].path, memory_order_acquire);
-        if (taken != NULL && strcmp(taken, path) == 0) {
+        if (taken != NULL && strcmp(taken, sr_method(id)->path) == 0) {
             return &metrics->methods[i];
         }
     }
@@ -142,15 +142,14 @@ void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     put_grpc_server(metrics, "grpc_server_handled_total", true, page);
     /* Exported from startup, unlike its series of grpc_calls_total, so that rate() includes the
      * first failures. */
-    const struct sr_rpc_method_metrics *login =
-        sr_admin_method(node, "/etcdserverpb.Auth/Authenticate");
+    const struct sr_rpc_method_metrics *login = sr_admin_method(node, SR_METHOD_AUTH_AUTHENTICATE);
     uint64_t failed =
         login == NULL ? 0 : sr_counter_read(&login->by_code[SR_GRPC_INVALID_ARGUMENT]);
     sr_exposition_single(page, "logins_failed_total",
                          "Logins rejected for a wrong user or password, or a lockout.",
                          SR_FAMILY_COUNTER, (long long)failed);
     /* Unlike its series of grpc_calls_total, this exists before the first denial. */
-    const struct sr_rpc_method_metrics *compact = sr_admin_method(node, "/etcdserverpb.KV/Compact");
+    const struct sr_rpc_method_metrics *compact = sr_admin_method(node, SR_METHOD_KV_COMPACT);
     sr_exposition_single(
         page, "compactions_denied_total", "Compactions denied for lack of permission.",
         SR_FAMILY_COUNTER,

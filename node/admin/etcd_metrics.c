@@ -93,7 +93,7 @@ static void put_range_duration(const struct sr_admin_options *node, struct sr_bu
     static const struct sr_family family = {.name = "etcd_server_range_duration_seconds",
                                             .help = "Duration of a Range call.",
                                             .kind = SR_FAMILY_HISTOGRAM};
-    const struct sr_rpc_method_metrics *range = sr_admin_method(node, "/etcdserverpb.KV/Range");
+    const struct sr_rpc_method_metrics *range = sr_admin_method(node, SR_METHOD_KV_RANGE);
     range = range != NULL ? range : &unused;
     const struct sr_series series[] = {{&range->duration_by_success[0], "success=\"false\""},
                                        {&range->duration_by_success[1], "success=\"true\""}};

@@ -17,8 +17,8 @@ static void add_buckets(uint64_t sums[SR_HISTOGRAM_BUCKETS], const struct sr_his
 void sr_admin_history_tick(struct sr_admin_history *history, const struct sr_admin_options *node,
                            uint64_t now_ms)
 {
-    static const char *const writes[] = {"/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange",
-                                         "/etcdserverpb.KV/Txn"};
+    static const enum sr_method_id writes[] = {SR_METHOD_KV_PUT, SR_METHOD_KV_DELETE_RANGE,
+                                               SR_METHOD_KV_TXN};
     if (history->sample_count > 0 &&
         now_ms < history->ring[(history->sample_count - 1) % SR_ADMIN_SAMPLES].at_ms +
                      SR_ADMIN_SAMPLE_MS) {

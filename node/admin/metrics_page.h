@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "node/admin/admin.h"
+#include "proto/methods.h"
 
 void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page);
 
@@ -19,8 +20,8 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
 void sr_share_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_process_metrics(struct sr_buf *page);
 
-/* Returns the metrics of the gRPC method @path, or NULL if it has not been called yet. */
+/* Returns the metrics of the gRPC method @id, or NULL if it has not been called yet. */
 const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_options *node,
-                                                    const char *path);
+                                                    enum sr_method_id id);
 
 #endif

@@ -21,7 +21,7 @@
 #include "node/api/policy/policy.h"
 #include "node/api/watch/watch.h"
 
-/* Methods and service states are searched in this order, so the busiest come first. */
+/* Service states are searched in this order, so the busiest come first. */
 static const struct api_service *const services[] = {&api_kv_service,
                                                      &api_lease_service,
                                                      &api_auth_service,
@@ -44,6 +44,12 @@ static const struct api_service *const services[] = {&api_kv_service,
                                                      &api_policy_service,
                                                      NULL};
 
+static bool is_login(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
+           command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
+}
+
 static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
                     Strongroom__Caller *caller)
 {
@@ -55,7 +61,14 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
     if (api_audit_is_on(api) || api->env->policy->audit.enabled) {
         api_audit_fill_client(call, command);
     }
-    api_fill_caller(api, call, caller);
+    /* The token can have expired since the call was authorized. Apply would report a missing user,
+     * after which a client does not log in again. A login may still carry the old token, and a
+     * listed administrator needs none. */
+    if (api_fill_caller(api, call, caller) == SR_API_INVALID_TOKEN && !is_login(command) &&
+        !caller->administrator) {
+        api_pending_fail(api, pending, SR_API_INVALID_TOKEN);
+        return false;
+    }
     command->user = caller;
     pending->is_anonymous = !api_auth_is_enabled(api);
     return true;

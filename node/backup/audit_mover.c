@@ -196,7 +196,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     char name[SR_TARGET_NAME_MAX];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
-    if (config->object_lock_mode != SR_TARGET_LOCK_NONE) {
+    if (config->settings.object_lock_mode != SR_TARGET_LOCK_NONE) {
         options.retain_until_ms = sr_clock_wall_ms() + config->object_lock_days * SR_DAY_MS;
     }
     sr_audit_segment_name(&segment, name);

@@ -2,8 +2,8 @@
  *
  * Checks that the backups still exist. Every member polls the target, so a deletion is noticed
  * within minutes instead of at restore time. Missing backups are flagged in the catalog, which
- * raises an alert and makes a full backup due immediately. If they reappear, for example because a
- * disk is remounted, the flag is cleared. Missing subject keys are uploaded again.
+ * raises an alert and makes a full backup due immediately. If full ones reappear, for example
+ * because a disk is remounted, the flag is cleared. Missing subject keys are uploaded again.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -23,6 +23,11 @@ struct seen {
     unsigned *types; /* for each catalog entry: which of its objects exist, as bits */
 };
 
+bool job_is_whole(const Strongroom__BackupEntry *entry, enum sr_object_type type, uint64_t size)
+{
+    return type == SR_OBJECT_ARCHIVE ? size >= entry->size : size > 0;
+}
+
 static int each_full(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct seen *seen = arg;
@@ -34,28 +39,33 @@ static int each_full(void *arg, const struct sr_target_object *object, struct sr
     for (size_t i = 0; i < seen->catalog->n_entry; i++) {
         const Strongroom__BackupEntry *entry = seen->catalog->entry[i];
         if (entry->sequence == parts.sequence && entry->revision == parts.revision &&
-            strcmp(entry->target, seen->target) == 0) {
+            strcmp(entry->target, seen->target) == 0 &&
+            job_is_whole(entry, parts.type, object->size)) {
             seen->types[i] |= 1u << parts.type;
         }
     }
     return SR_OK;
 }
 
-static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
-                           bool missing)
+static void log_and_count(struct sr_backup_job *job, enum sr_archive_kind kind, uint64_t sequence,
+                          int64_t revision, bool missing)
 {
-    Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MISSING, missing, &report);
-    report.target = job->config->name;
-    report.sequence = sequence;
-    report.incremental_until = incremental_until;
-    report.now_ms = missing ? sr_clock_wall_ms() : 0;
     sr_count(&job->metrics.missing_detected, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "backup",
            missing ? "backup is missing from the target" : "missing backup has reappeared",
            "target=%s type=%s sequence=%" PRIu64 " revision=%" PRId64, job->config->name,
-           sr_archive_kind_text(sequence != 0 ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL), sequence,
-           incremental_until);
+           sr_archive_kind_text(kind), sequence, revision);
+}
+
+static void report_full(struct sr_backup_job *job, const Strongroom__BackupEntry *entry,
+                        bool missing)
+{
+    Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MISSING, missing, &report);
+    report.target = job->config->name;
+    report.sequence = entry->sequence;
+    report.now_ms = missing ? sr_clock_wall_ms() : 0;
+    log_and_count(job, SR_ARCHIVE_FULL, entry->sequence, entry->revision, missing);
     (void)job_propose(job, &change); /* retried at the next check */
 }
 
@@ -74,7 +84,7 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
         const Strongroom__BackupEntry *entry = catalog->entry[i];
         bool missing = seen.types[i] != both;
         if (strcmp(entry->target, seen.target) == 0 && missing != (entry->missing_ms != 0)) {
-            report_missing(job, entry->sequence, 0, missing);
+            report_full(job, entry, missing);
         }
     }
     sr_free(seen.types);
@@ -93,47 +103,33 @@ bool job_check_base(struct sr_backup_job *job)
     sr_object_name(sr_backup_prefix_id(catalog, job->config->name, job->context->cluster_id),
                    SR_ARCHIVE_FULL, newest->sequence, newest->revision, SR_OBJECT_MANIFEST, name);
     int status = sr_target_head(job->target, name, &object, &err);
-    if (status == SR_NOT_FOUND && newest->missing_ms == 0 &&
+    bool is_empty = status == SR_OK && !job_is_whole(newest, SR_OBJECT_MANIFEST, object.size);
+    if ((status == SR_NOT_FOUND || is_empty) && newest->missing_ms == 0 &&
         sr_target_probe(job->target, false, &err) == SR_OK) {
-        report_missing(job, newest->sequence, 0, true);
+        report_full(job, newest, true);
     }
-    return status == SR_OK;
+    return status == SR_OK && !is_empty;
 }
 
-static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t prefix_id,
-                                   uint64_t sequence, int64_t revision)
-{
-    static const enum sr_object_type types[] = {SR_OBJECT_MANIFEST, SR_OBJECT_ARCHIVE};
-    bool missing = false;
-    for (size_t i = 0; i < 2 && !missing; i++) {
-        struct sr_target_object object;
-        struct sr_err err = {0};
-        char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(prefix_id, SR_ARCHIVE_INCREMENTAL, sequence, revision, types[i], name);
-        missing = sr_target_head(job->target, name, &object, &err) == SR_NOT_FOUND &&
-                  sr_target_probe(job->target, false, &err) == SR_OK;
-    }
-    return missing;
-}
-
-/* Checks the last incremental backup, because the next one builds on it. On a busy cluster that one
- * is newer than any deletion, so also checks the one that was last at the previous check, if
- * restoring the newest state still needs it. */
 static void check_incrementals(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
-                               const Strongroom__BackupChain *chain, uint64_t prefix_id)
+                               const Strongroom__BackupChain *chain)
 {
-    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
-    bool is_needed = newest != NULL && job->checked_revision > newest->revision &&
-                     job->checked_revision > chain->since_revision &&
-                     job->checked_revision < chain->until_revision;
-    if (chain->since_revision != chain->until_revision &&
-        (is_incremental_missing(job, prefix_id, chain->last_sequence, chain->until_revision) ||
-         (is_needed &&
-          is_incremental_missing(job, prefix_id, job->checked_sequence, job->checked_revision)))) {
-        report_missing(job, 0, chain->until_revision, true);
+    struct chain_loss loss = job_find_chain_loss(job, catalog, chain);
+    if (loss.sequence == 0) {
+        return;
     }
-    job->checked_sequence = chain->last_sequence;
-    job->checked_revision = chain->until_revision;
+    Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MISSING, missing, &report);
+    report.target = job->config->name;
+    report.incremental_sequence = loss.sequence;
+    report.incremental_until = loss.revision;
+    report.incremental_index = loss.index;
+    report.now_ms = sr_clock_wall_ms();
+    /* This rejection means that another member has pruned the backup, or reported the loss. After
+     * any other error the report may still be applied, and no later check would raise the alert. */
+    if (job_propose(job, &change) != SR_API_BACKUP_NOT_FOUND) {
+        log_and_count(job, SR_ARCHIVE_INCREMENTAL, loss.sequence, loss.revision, true);
+    }
 }
 
 /* An idle cluster makes no backup that would replace them. */
@@ -164,6 +160,6 @@ void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCata
         check_full_backups(job, catalog, prefix_id);
         check_subject_keys(job);
     } else {
-        check_incrementals(job, catalog, chain, prefix_id);
+        check_incrementals(job, catalog, chain);
     }
 }

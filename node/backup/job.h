@@ -62,8 +62,8 @@ struct sr_backup_job {
     uint64_t due_since_ns;        /* 0: nothing is due */
     uint64_t last_attempt_ns;     /* incremental only */
     uint64_t checked_ns;          /* when we last checked that the backups still exist */
-    uint64_t checked_sequence;    /* of the last incremental backup at that time */
-    int64_t checked_revision;     /* likewise */
+    uint64_t resume_sequence;     /* incremental: where that check continues; 0: at the last */
+    uint64_t older_sequence;      /* likewise, before the newest full backup; 0: not started */
     uint64_t seen_sequence;       /* full: the newest in the catalog */
     uint64_t seen_ns;             /* when this node first saw it */
     bool keys_checked;            /* full: the newest one's recovery keys have been checked */

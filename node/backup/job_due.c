@@ -30,8 +30,7 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
 bool job_has_new_rows(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     /* Only the full backup that replaces a missing one can be witnessed. */
-    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
-    return (newest == NULL || newest->missing_ms == 0) &&
+    return !sr_backup_has_unrepaired_loss(catalog, job->config->name) &&
            sr_store_control_index(job->context->store) >
                sr_backup_witnessed_index(catalog, job->config->name);
 }
@@ -87,7 +86,7 @@ static bool is_newest_lost(const struct sr_backup_job *job,
 {
     const Strongroom__BackupChain *incremental =
         sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
-    return newest->missing_ms != 0 ||
+    return sr_backup_has_unrepaired_loss(catalog, job->config->name) ||
            (incremental != NULL && incremental->since_revision > newest->revision);
 }
 

@@ -7,12 +7,14 @@
  *   attempt.c          makes the backup, in the stages of attempt.h
  *   claim.c            takes, renews, and releases claims
  *   existence_check.c  checks that backups still exist
+ *   chain_check.c      finds missing incremental backups for that check
  *   prune.c            deletes expired backups
  */
 #ifndef SR_NODE_BACKUP_JOB_INTERNAL_H
 #define SR_NODE_BACKUP_JOB_INTERNAL_H
 
 #include "node/backup/job.h"
+#include "storage/backup/manifest.h"
 
 /* Finds the revision after which the next incremental backup starts, normally the last revision of
  * the previous one. It is the revision of the newest full backup if there are no incremental ones
@@ -28,11 +30,29 @@ static inline enum sr_api_error job_propose(const struct sr_backup_job *job,
     return job->context->env.change(job->context->env.arg, change);
 }
 
+/* Whether an object of @size bytes can be the @type of the full backup @entry. A truncated one
+ * counts as missing. The catalog has the size of the archive, but not that of the manifest. */
+bool job_is_whole(const Strongroom__BackupEntry *entry, enum sr_object_type type, uint64_t size);
 /* Whether the target has the newest full backup. A missing one is reported to the catalog. Blocks.
  */
 bool job_check_base(struct sr_backup_job *job);
 /* Checks periodically that the backups still exist. */
 void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
+
+/* ---- chain_check.c ---- */
+
+/* An incremental backup that its target lacks, or of which an object is empty. */
+struct chain_loss {
+    uint64_t sequence; /* 0: none was found */
+    int64_t revision;  /* the chain continues after this one */
+    uint64_t index;    /* as BackupMissing.incremental_index */
+};
+
+/* Searches @chain for a loss that @catalog does not record yet. A long chain takes several calls.
+ * Finds none if the target fails. Blocks. */
+struct chain_loss job_find_chain_loss(struct sr_backup_job *job,
+                                      const Strongroom__BackupCatalog *catalog,
+                                      const Strongroom__BackupChain *chain);
 
 /* ---- claim.c ---- */
 

@@ -160,7 +160,9 @@ static int each_listed(void *arg, const struct sr_target_object *object, struct 
         object->modified_ms > listing->newest_ms ? object->modified_ms : listing->newest_ms;
     for (size_t i = 0; sr_object_parse(object->name, &parts) && i < prune->count; i++) {
         if (prune->list[i].sequence == parts.sequence &&
-            prune->list[i].revision == parts.revision) {
+            prune->list[i].revision == parts.revision &&
+            job_is_whole(sr_backup_entry(prune->catalog, prune->job->config->name, parts.sequence),
+                         parts.type, object->size)) {
             listing->types[i] |= 1u << parts.type;
         }
     }
@@ -214,7 +216,7 @@ static void list_entries(struct prune *prune)
 static bool is_locked(const struct prune *prune, const struct sr_target_object *object)
 {
     const struct sr_config_target *config = prune->job->config;
-    return config->object_lock_mode != SR_TARGET_LOCK_NONE &&
+    return config->settings.object_lock_mode != SR_TARGET_LOCK_NONE &&
            object->modified_ms + config->object_lock_days * SR_DAY_MS >= prune->now_ms;
 }
 

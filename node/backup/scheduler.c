@@ -328,8 +328,8 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
         const struct sr_backup_job *job = &scheduler->jobs[i];
         ret->targets[ret->count++] = (struct sr_backup_target){
             .name = job->config->name,
-            .url = job->config->url,
-            .region = job->config->region == NULL ? "" : job->config->region,
+            .url = job->config->settings.url,
+            .region = job->config->settings.region == NULL ? "" : job->config->settings.region,
             .announcer = sr_announcer_summary(&scheduler->announcers[i / 2]),
             .full = &job->metrics,
             .incremental = &scheduler->jobs[i + 1].metrics,

@@ -121,7 +121,7 @@ int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err)
         return sr_err_set(err, SR_AGAIN, "the cluster has no backup secret yet");
     }
     attempt->started_ms = sr_clock_wall_ms();
-    if (job->config->object_lock_mode != SR_TARGET_LOCK_NONE) {
+    if (job->config->settings.object_lock_mode != SR_TARGET_LOCK_NONE) {
         attempt->locked_until_ms = attempt->started_ms + job->config->object_lock_days * SR_DAY_MS;
     }
     return attempt_at_target(attempt,

@@ -26,10 +26,10 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/subject/erasure.h"
 
 #define CHANGE_TIMEOUT_MS 5000
 /* Rounds between two warnings, and before the first. */

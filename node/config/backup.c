@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Converts the keys of a backup target to the settings that storage/target takes.
+ * Completes the backup targets of the policy with this node's settings, such as its credentials,
+ * and checks that the node can use the result.
  */
 #include "node/config/backup.h"
 
@@ -11,7 +12,7 @@
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
 
-static void add_access(struct sr_config_target *target, const struct sr_config_target *access)
+static void add_access(struct sr_target_config *target, const struct sr_target_config *access)
 {
     target->credentials_file = access->credentials_file;
     target->credentials_command = access->credentials_command;
@@ -43,7 +44,7 @@ struct sr_config_backup *sr_config_backup_with_access(const struct sr_config_bac
         copy->targets[i] = backup->targets[i];
         for (unsigned k = 0; k < count; k++) {
             if (strcmp(access[k].name, backup->targets[i].name) == 0) {
-                add_access(&copy->targets[i], &access[k]);
+                add_access(&copy->targets[i].settings, &access[k].settings);
             }
         }
     }
@@ -52,12 +53,11 @@ struct sr_config_backup *sr_config_backup_with_access(const struct sr_config_bac
 
 static int open_both(const struct sr_config_backup *backup, unsigned i, struct sr_err *reason)
 {
-    struct sr_target_config config = sr_config_target_of(backup, &backup->targets[i]);
     struct sr_target *target = NULL;
-    SR_TRY(sr_target_open(&config, &target, reason));
+    SR_TRY(sr_target_open(&backup->targets[i].settings, &target, reason));
     sr_target_close(target);
     target = NULL;
-    int status = sr_config_open_subject_keys(backup, &backup->targets[i], &target, reason);
+    int status = sr_config_open_subject_keys(&backup->targets[i], &target, reason);
     sr_target_close(target);
     return status;
 }
@@ -86,46 +86,14 @@ int sr_config_check_targets(const struct sr_config_source *source,
     return SR_OK;
 }
 
-struct sr_target_config sr_config_target_of(const struct sr_config_backup *backup,
-                                            const struct sr_config_target *from)
-{
-    return (struct sr_target_config){
-        .url = from->url,
-        .region = from->region,
-        .allowed_regions = (const char *const *)backup->allowed_regions,
-        .allowed_regions_count = backup->allowed_regions_count,
-        .bytes_per_second = from->bytes_per_second,
-        .endpoint = from->endpoint,
-        .virtual_host = from->virtual_host,
-        .credentials_file = from->credentials_file,
-        .credentials_command = from->credentials_command,
-        .profile = from->profile,
-        .storage_class = from->storage_class,
-        .acl = from->acl,
-        .sse = from->sse,
-        .sse_kms_key = from->sse_kms_key,
-        .object_lock_mode = from->object_lock_mode,
-        .checksum_sha256 = from->checksum_sha256,
-        .soft_delete_disabled = from->soft_delete_disabled,
-        .proxy = from->proxy,
-        .ca_file = from->ca_file,
-        .upload_concurrency = from->upload_concurrency,
-        .part_bytes = from->part_bytes,
-        .connect_timeout_ms = from->connect_timeout_ms,
-        .stall_timeout_ms = from->stall_timeout_ms,
-        .max_attempts = from->max_attempts,
-    };
-}
-
-int sr_config_open_subject_keys(const struct sr_config_backup *backup,
-                                const struct sr_config_target *from, struct sr_target **ret,
+int sr_config_open_subject_keys(const struct sr_config_target *from, struct sr_target **ret,
                                 struct sr_err *err)
 {
     if (from->subject_keys_url == NULL) {
         return SR_OK;
     }
     struct sr_target_config config =
-        sr_target_config_for_url(sr_config_target_of(backup, from), from->subject_keys_url);
+        sr_target_config_for_url(from->settings, from->subject_keys_url);
     return sr_target_open(&config, ret, err) == SR_OK ? SR_OK
                                                       : sr_err_prefix(err, "subject_keys_url");
 }
@@ -146,9 +114,9 @@ int sr_config_check_algorithms(const struct sr_config_backup *backup, struct sr_
     }
     for (unsigned i = 0; i < backup->targets_count; i++) {
         const char *keys_url = backup->targets[i].subject_keys_url;
-        if (strncmp(backup->targets[i].url, "s3:", 3) == 0 ||
-            (keys_url != NULL && strncmp(keys_url, "s3:", 3) == 0)) {
-            SR_TRY(sr_algorithms_check(SR_ALGORITHMS_S3, err));
+        if (sr_target_needs_md5(backup->targets[i].settings.url) ||
+            (keys_url != NULL && sr_target_needs_md5(keys_url))) {
+            SR_TRY(sr_algorithms_check(SR_ALGORITHMS_MD5, err));
         }
     }
     return SR_OK;

@@ -17,13 +17,8 @@ struct sr_config_backup *sr_config_backup_with_access(const struct sr_config_bac
 int sr_config_check_targets(const struct sr_config_source *source,
                             const struct sr_config_backup *backup, struct sr_err *err);
 
-/* Returns the settings for opening the target @from. They borrow strings from the configuration. */
-struct sr_target_config sr_config_target_of(const struct sr_config_backup *backup,
-                                            const struct sr_config_target *from);
-
 /* Opens the subject_keys_url of @from, like sr_target_open. If it has none, @ret is unchanged. */
-int sr_config_open_subject_keys(const struct sr_config_backup *backup,
-                                const struct sr_config_target *from, struct sr_target **ret,
+int sr_config_open_subject_keys(const struct sr_config_target *from, struct sr_target **ret,
                                 struct sr_err *err);
 
 /* Checks that OpenSSL provides the algorithms that @backup needs; it may be NULL. The result

@@ -21,7 +21,6 @@
 #include "node/config/validate.h"
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
-#include "storage/encryption/name_cipher.h"
 
 /* ---- IDs ---- */
 
@@ -204,11 +203,7 @@ int sr_config_load_with_policy(const char *path, const char *policy_path, struct
 {
     SR_AUTO(sr_config_source_close) struct sr_config_source source = {0};
     SR_TRY(sr_config_source_open(&source, path, err));
-    SR_TRY(load_source(&source, policy_path, ret, err));
-    if ((*ret)->encryption.openssl_only) {
-        sr_name_cipher_use_only_openssl(); /* here, so that offline commands obey it too */
-    }
-    return SR_OK;
+    return load_source(&source, policy_path, ret, err);
 }
 
 static void free_member(struct sr_config_member *member)

@@ -45,7 +45,6 @@ struct sr_config {
     struct {
         uint64_t master_key_check_interval_ms; /* how often master_key_command is tested */
         uint64_t reencrypt_bytes_per_second;
-        bool openssl_only; /* sr_config_load applies it to the whole process */
     } encryption;
     struct {
         char *name;
@@ -126,7 +125,7 @@ struct sr_config {
     } log;
 
     /* Not from the node's file. The policy is that of cluster.initial_policy, or else the defaults,
-     * until the node has replaced it with the cluster's (node/reload.h). */
+     * until the node has replaced it with the cluster's (node/daemon/reload.h). */
     struct sr_policy policy;
     uint64_t policy_version;         /* 0: it is not the cluster's */
     struct sr_config_backup *backup; /* policy.backup with target_access; NULL: no backups */

@@ -14,7 +14,7 @@ static const char allowlist[] =
     "*_entries|*_revisions|*_days|*_per_second|*_uses|*_attempts|file|*_file|*level|password_min_*|"
     "name|role|"
     "zone|zone_failure_tolerance|data_dir|peer_address|client_urls|peers|preferred_zones|*listen|"
-    "certificate|ca|threads|max_connections|format|openssl_only|unauthenticated_probes|required|"
+    "certificate|ca|threads|max_connections|format|unauthenticated_probes|required|"
     "enabled|credential|log_buffered_io|full_times|last|daily|monthly|yearly|region|"
     "allowed_regions|virtual_host|storage_class|acl|sse|object_lock_mode|upload_concurrency)";
 

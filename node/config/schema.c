@@ -86,17 +86,17 @@ static const struct sr_config_key override_keys[] = {
 #define OWNER struct sr_config_target
 static const struct sr_config_key target_keys[] = {
     TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
-    TEXT("credentials_file", credentials_file, .check = path),
-    TEXT("credentials_command", credentials_command),
-    TEXT("profile", profile),
-    TEXT("proxy", proxy),
-    TEXT("ca_file", ca_file, .check = path),
-    NUMBER("upload_concurrency", upload_concurrency, 1, SR_TARGET_UPLOAD_CONCURRENCY_MAX, 0),
-    NUMBER("part_bytes", part_bytes, SR_TARGET_PART_BYTES_MIN, SR_TARGET_PART_BYTES_MAX, 0),
-    NUMBER("bytes_per_second", bytes_per_second, 0, 4 * GIB, 0),
-    DURATION("connect_timeout", connect_timeout_ms, 100, 10 * MINUTE, 0),
-    DURATION("stall_timeout", stall_timeout_ms, 100, 10 * MINUTE, 0),
-    NUMBER("max_attempts", max_attempts, 1, 100, 0),
+    TEXT("credentials_file", settings.credentials_file, .check = path),
+    TEXT("credentials_command", settings.credentials_command),
+    TEXT("profile", settings.profile),
+    TEXT("proxy", settings.proxy),
+    TEXT("ca_file", settings.ca_file, .check = path),
+    NUMBER("upload_concurrency", settings.upload_concurrency, 1, SR_TARGET_UPLOAD_CONCURRENCY_MAX, 0),
+    NUMBER("part_bytes", settings.part_bytes, SR_TARGET_PART_BYTES_MIN, SR_TARGET_PART_BYTES_MAX, 0),
+    NUMBER("bytes_per_second", settings.bytes_per_second, 0, 4 * GIB, 0),
+    DURATION("connect_timeout", settings.connect_timeout_ms, 100, 10 * MINUTE, 0),
+    DURATION("stall_timeout", settings.stall_timeout_ms, 100, 10 * MINUTE, 0),
+    NUMBER("max_attempts", settings.max_attempts, 1, 100, 0),
     {0}};
 #undef OWNER
 
@@ -111,7 +111,6 @@ static const struct sr_config_key config_keys[] = {
     TEXT("encryption.master_key.credential", master_key_credential, RELOAD),
     DURATION("encryption.master_key.check_interval", encryption.master_key_check_interval_ms, 0, 365 * DAY, 5 * MINUTE, RELOAD),
     NUMBER("encryption.reencrypt_bytes_per_second", encryption.reencrypt_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB, RELOAD),
-    BOOLEAN("encryption.openssl_only", encryption.openssl_only, RELOAD),
 
     TEXT("cluster.name", cluster.name, .check = sr_schema_check_name, REQUIRED),
     LIST("cluster.members", cluster.members, OF_STRUCT(sr_config_member, member_keys), 1, SR_MEMBERS_MAX, REQUIRED),

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Derives the peer links and the core's desired members from the applied membership or, before
- * there is one, from the members that this node was started with.
+ * there is one, from the members that this node was started with. The *membership* is the
+ * replicated list of members with their addresses, and its *epoch* counts its changes. libraft's
+ * *configuration* determines whose votes count, but has no addresses.
+ *
+ * A node needs a leader to apply a newer membership, and may need a newer membership to reach the
+ * leader. Besides the current members, it therefore links to *leaving* ones, which only the
+ * configuration may need, and to *learned* ones, which a peer has reported. All of this runs on the
+ * consensus loop, or before it starts.
  *
  * A removed member stays linked until it has left libraft's committed configuration, because its
  * vote may be needed to commit that change. The membership keeps its address for nodes that start
@@ -9,8 +16,8 @@
  * likewise does not stop before then.
  *
  * A membership sent by a peer is only a hint (decision 0027). It can add unknown members and update
- * the sender's own address, but cannot change other known members. This node accepts that it was
- * removed only if a majority of the other members report it.
+ * the sender's own address, but cannot change other members that already have a name. This node
+ * accepts that it was removed only if a majority of the other members report it.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -35,12 +42,13 @@ static void close_link(struct sr_consensus_link *link)
     sr_free(link->address);
 }
 
-static void add_link(struct sr_consensus_membership *to, uint64_t id, const char *name,
-                     const char *address)
+static struct sr_consensus_link *add_link(struct sr_consensus_membership *to, uint64_t id,
+                                          const char *name, const char *address)
 {
     sr_check(to->link_count < SR_PEERS_MAX);
     to->links[to->link_count++] = (struct sr_consensus_link){
         .id = id, .name = sr_strdup(name), .address = sr_strdup(address)};
+    return &to->links[to->link_count - 1];
 }
 
 static bool has_link(const struct sr_consensus_membership *membership, uint64_t id)
@@ -53,8 +61,9 @@ static bool has_link(const struct sr_consensus_membership *membership, uint64_t 
     return false;
 }
 
-/* Updates the address of @member as reported by member @from. Takes effect only if @from is @member
- * itself, or if no node is known to have claimed that member slot. */
+/* Updates the address of @member as reported by member @from. This takes effect only if @from is
+ * @member itself, because one faulty member could otherwise cut the links between the others. The
+ * exception is a member slot that no node is known to have claimed, which has an empty name. */
 static void move_link(struct sr_consensus_membership *membership,
                       const Strongroom__MemberInfo *member, uint64_t from)
 {
@@ -62,6 +71,7 @@ static void move_link(struct sr_consensus_membership *membership,
         struct sr_consensus_link *link = &membership->links[i];
         if (link->id == member->id && (link->id == from || link->name[0] == 0)) {
             const char *name = link->name[0] == 0 ? member->name : link->name;
+            /* The old strings are freed last, because name may point to one. */
             struct sr_consensus_link old = *link;
             link->name = sr_strdup(name);
             link->address = sr_strdup(member->peer_address);
@@ -73,9 +83,12 @@ static void move_link(struct sr_consensus_membership *membership,
 static struct sr_consensus_link *add_member_link(struct sr_consensus_membership *to,
                                                  const Strongroom__MemberInfo *member)
 {
-    add_link(to, member->id, member->name, member->peer_address);
-    struct sr_consensus_link *link = &to->links[to->link_count - 1];
+    struct sr_consensus_link *link = add_link(to, member->id, member->name, member->peer_address);
+    /* This identifies the member's data directory. A node with another one is rejected, because it
+     * has lost the member's votes and entries. */
     link->incarnation = member->incarnation;
+    /* A standby is a learner in another region. No commit waits for it, so its messages are
+     * batched. */
     link->is_standby = member->standby;
     return link;
 }
@@ -97,8 +110,11 @@ static bool is_address_reused(const Strongroom__Membership *membership,
 static void add_leaving_links(struct sr_consensus_membership *to,
                               const Strongroom__Membership *from, bool is_learned)
 {
+    /* Start with the latest removal, whose vote is the most likely to be needed. */
     for (size_t i = from->n_leaving; i > 0 && to->link_count < SR_PEERS_MAX; i--) {
         const Strongroom__MemberInfo *member = from->leaving[i - 1];
+        /* Apply has validated the members of the applied membership, but a peer's may be
+         * malformed. */
         if (!has_link(to, member->id) && !is_address_reused(from, member) &&
             (!is_learned || sr_is_member(member, false))) {
             struct sr_consensus_link *link = add_member_link(to, member);
@@ -125,6 +141,7 @@ static bool is_removed(const struct sr_consensus_membership *membership, uint64_
 static bool is_configured(struct sr_consensus *consensus, uint64_t id)
 {
     const struct raft *raft = sr_core_raft(consensus->core);
+    /* An uncommitted configuration can be reverted, and the previous one may include @id. */
     if (raft->configuration_uncommitted_index != 0) {
         return true;
     }
@@ -138,12 +155,14 @@ static bool is_configured(struct sr_consensus *consensus, uint64_t id)
 
 /* Whether @member may be a voter. A node that has claimed its member slot but not yet published
  * itself may lose its data and request its identity again, and would then have lost any vote that
- * it cast. */
+ * it cast. It has the hash of its join token until it has published itself. */
 static bool can_vote(const Strongroom__MemberInfo *member)
 {
     return member->voter && member->token_hash.len == 0;
 }
 
+/* The core keeps its own list of peers, which must include a learned member for this node to follow
+ * it as the leader. That gives the member no vote: only the configuration does. */
 static void update_core_learned(struct sr_consensus *consensus)
 {
     uint64_t learned[SR_PEERS_MAX];
@@ -166,11 +185,13 @@ static void update_core(struct sr_consensus *consensus, const Strongroom__Member
                                                  .standby = from->members[count]->standby};
     }
     sr_core_set_members(consensus->core, members, count);
+    /* sr_core_set_members has cleared the learned members, some of which may still be needed. */
     update_core_learned(consensus);
 }
 
 /* Moves the removed members that are no longer needed to the front, and returns their number. Only
- * those are permanently rejected. */
+ * those are permanently rejected. A rejected member stops for good, which would cost the quorum if
+ * its vote were still needed. */
 static size_t sort_removed(struct sr_consensus *consensus)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
@@ -185,6 +206,8 @@ static size_t sort_removed(struct sr_consensus *consensus)
     return rejected;
 }
 
+/* The operator's override wins. A stored address can be corrected only with a quorum, which wrong
+ * addresses may prevent. */
 static const char *address_of(const struct sr_consensus *consensus,
                               const struct sr_consensus_link *link)
 {
@@ -213,7 +236,9 @@ static void update_peers(struct sr_consensus *consensus)
                          (struct sr_peer_removed){membership->removed, membership->rejected_count});
 }
 
-/* Links to the members of @from, and keeps older links that are still needed. */
+/* Links to the members of @from, and keeps older links that may still be needed. The current
+ * members come first, so that leaving and learned ones cannot take their slots. Their links are
+ * rebuilt, which discards what peers have reported about them. */
 static void relink(struct sr_consensus *consensus, const Strongroom__Membership *from)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
@@ -225,16 +250,18 @@ static void relink(struct sr_consensus *consensus, const Strongroom__Membership 
     }
     add_leaving_links(membership, from, false);
     for (size_t i = 0; i < old.link_count; i++) {
-        const struct sr_consensus_link *link = &old.links[i];
+        struct sr_consensus_link *link = &old.links[i];
+        /* A node that is catching up applies old memberships first. It must keep a learned link,
+         * which may lead to the leader, until it has reached the epoch of the hint. */
         bool is_stale = link->is_learned && old.learned_epoch <= from->epoch;
         if (!is_stale && !has_link(membership, link->id) && membership->link_count < SR_PEERS_MAX) {
-            add_link(membership, link->id, link->name, link->address);
-            membership->links[membership->link_count - 1].incarnation = link->incarnation;
-            membership->links[membership->link_count - 1].is_learned = link->is_learned;
-            membership->links[membership->link_count - 1].is_leaving = !link->is_learned;
-            membership->leaving_count += !link->is_learned;
+            /* The entire link moves, so that a removed standby keeps its restrictions. */
+            link->is_leaving = !link->is_learned;
+            membership->leaving_count += link->is_leaving;
+            membership->links[membership->link_count++] = *link;
+        } else {
+            close_link(link);
         }
-        close_link(&old.links[i]);
     }
     sr_free(old.removed);
     membership->removed_count = from->n_removed;
@@ -245,10 +272,12 @@ static void relink(struct sr_consensus *consensus, const Strongroom__Membership 
     membership->is_self_removed = is_removed(membership, consensus->options.self);
     update_core(consensus, from);
     update_peers(consensus);
+    /* Each hello announces a restore, so that nodes of the superseded cluster learn of it. */
     sr_peers_set_restored(consensus->peers, from->restored);
 }
 
-/* Drops links that are no longer needed. */
+/* Drops the leaving links whose votes are no longer needed. Learned ones stay, because the
+ * configuration of a lagging node may not include them yet. */
 static void release_links(struct sr_consensus *consensus)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
@@ -262,6 +291,8 @@ static void release_links(struct sr_consensus *consensus)
             membership->links[kept++] = *link;
         }
     }
+    /* A removed member may have no link, as when its address was reused. It must be rejected too
+     * once it has left the configuration. */
     if (kept != membership->link_count || sort_removed(consensus) != membership->rejected_count) {
         membership->link_count = kept;
         update_peers(consensus);
@@ -273,6 +304,8 @@ static void learn_member(struct sr_consensus *consensus, const Strongroom__Membe
 {
     struct sr_consensus_membership *membership = &consensus->membership;
     if (!has_link(membership, member->id) && membership->link_count < SR_PEERS_MAX) {
+        /* The entry may never be committed. As a leaving link, this one is dropped once the
+         * configuration does not need it. */
         add_member_link(membership, member)->is_leaving = true;
         membership->leaving_count++;
     } else {
@@ -280,6 +313,8 @@ static void learn_member(struct sr_consensus *consensus, const Strongroom__Membe
     }
 }
 
+/* These changes introduce a member, or give it its name and address. The command may yet be
+ * rejected, so removals are not anticipated. */
 static void learn_from_change(struct sr_consensus *consensus,
                               const Strongroom__ClusterChange *change)
 {
@@ -332,6 +367,7 @@ static void learn_from_log(struct sr_consensus *consensus)
     for (; index <= consensus->options.log_state.last_index; index++) {
         struct sr_raftlog_entry entry;
         if (sr_raftlog_read(consensus->options.log, index, &scratch, &entry, &err) != SR_OK) {
+            /* This is not fatal, because a peer's hint can still provide the addresses. */
             sr_log(SR_LOG_WARN, "consensus", "failed to read member addresses from the Raft log",
                    "reason=\"%s\"", err.text);
             break;
@@ -349,6 +385,7 @@ void sr_consensus_membership_complete(struct sr_consensus *consensus)
     for (unsigned i = 0; i < conf->n; i++) {
         is_missing = is_missing || !has_link(&consensus->membership, conf->servers[i].id);
     }
+    /* The scan unpacks every unapplied command, so it runs only if it is needed. */
     if (is_missing) {
         learn_from_log(consensus);
         update_peers(consensus);
@@ -369,7 +406,9 @@ void sr_consensus_membership_init(struct sr_consensus *consensus,
                                   const struct sr_consensus_member *members, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        add_link(&consensus->membership, members[i].id, members[i].name, members[i].peer_address);
+        struct sr_consensus_link *link = add_link(&consensus->membership, members[i].id,
+                                                  members[i].name, members[i].peer_address);
+        link->is_standby = members[i].standby;
     }
 }
 
@@ -383,6 +422,7 @@ void sr_consensus_membership_close(struct sr_consensus *consensus)
 
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member)
 {
+    /* At epoch 0, no membership has been applied. The links are gone during a shutdown. */
     if (consensus->membership.epoch == 0 || consensus->peers == NULL) {
         return;
     }
@@ -394,6 +434,8 @@ void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t membe
     sr_peers_send(consensus->peers, member, &envelope, NULL, 0);
 }
 
+/* Sends the membership to all linked peers. A lagging one cannot get it from the log if it does not
+ * know the leader. */
 static void broadcast(struct sr_consensus *consensus)
 {
     for (size_t i = 0; i < consensus->membership.link_count; i++) {
@@ -405,10 +447,12 @@ static void broadcast(struct sr_consensus *consensus)
 }
 
 /* Links to a member that appears only in a peer's newer membership. This node may lack the latest
- * entries, and the leader may be a member that it does not know yet. */
+ * entries, and the leader may be a member that it does not know yet. Returns whether a link was
+ * added. */
 static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from,
                        const Strongroom__MemberInfo *member)
 {
+    /* IDs are never reused, so no hint can bring a removed member back. */
     if (!sr_is_member(member, false) || is_removed(membership, member->id)) {
         return false;
     }
@@ -419,8 +463,7 @@ static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from
     if (membership->link_count == SR_PEERS_MAX) {
         return false;
     }
-    add_link(membership, member->id, member->name, member->peer_address);
-    membership->links[membership->link_count - 1].is_learned = true;
+    add_link(membership, member->id, member->name, member->peer_address)->is_learned = true;
     return true;
 }
 
@@ -433,6 +476,8 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
         sr_consensus_membership_send(consensus,
                                      member); /* its stale membership may lack the leader */
     }
+    /* A membership that is not newer could bring back outdated addresses. No valid one is too
+     * large. */
     if (from == NULL || from->n_members > SR_MEMBERS_MAX || consensus->peers == NULL ||
         from->epoch <= membership->epoch) {
         return;
@@ -440,6 +485,7 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     for (size_t i = 0; i < from->n_members; i++) {
         has_new_members = apply_hint(membership, member, from->members[i]) || has_new_members;
     }
+    /* A member that the peer lists as leaving may still vote, or even lead. */
     add_leaving_links(membership, from, true);
     if (has_new_members) {
         membership->learned_epoch =
@@ -452,7 +498,9 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     update_peers(consensus);
 }
 
-/* Requires a majority of the other members, because a single one may be faulty. One standby is
+/* Stops this node once its peers report its removal. A member that was removed while it was down
+ * never receives that entry, and can learn of it only in this way. It takes a majority of the other
+ * members, because a single one may be faulty. One standby (a learner in a less trusted region) is
  * never enough. */
 void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
                                     bool reports_removed)
@@ -468,6 +516,8 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
             is_new = reports_removed && !link->reports_removed;
             link->reports_removed = reports_removed;
         }
+        /* Only the current members count, because a faulty peer could invent a majority of learned
+         * members. */
         if (link->id != consensus->options.self && !link->is_learned && !link->is_leaving) {
             others++;
             deny += link->reports_removed;
@@ -497,12 +547,15 @@ void sr_consensus_membership_sync(struct sr_consensus *consensus)
         relink(consensus, membership);
         broadcast(consensus);
     }
+    /* The configuration follows the membership later, without a new epoch, so poll for that. */
     if (consensus->membership.leaving_count > 0 ||
         consensus->membership.rejected_count < consensus->membership.removed_count) {
         size_t before = consensus->membership.link_count;
         release_links(consensus);
         if (consensus->membership.link_count < before) {
-            broadcast(consensus); /* peers with a newer membership reply with it */
+            /* This node may be lagging, and still need a link that it has just dropped. Peers with
+             * a newer membership reply with it, which restores that link as a learned one. */
+            broadcast(consensus);
         }
     }
     stop_if_removed(consensus);

@@ -3,10 +3,15 @@
  * Creates the data directory of the first member of a new cluster. The caller builds the state in
  * between, from a recovery source (from_recovery_source.h) or from backups (storage/backup).
  *
- *   begin: identity, keyring, directories ──► the caller: state ──► finish: log, one rename
+ *   begin: identity, keyring, directories ──► the caller: state ──► finish: log, installation
  *
- * Everything is built in a work directory next to the destination, so a failure or crash leaves the
- * destination untouched.
+ * Everything is built in a work directory on the destination's file system, and is moved into place
+ * at the end (destination.h). So a failure or crash before that leaves no partial data directory.
+ *
+ * A restore and a recovery are takeovers: the new cluster gets a higher generation than the old
+ * one, and announces that at the backup targets, which stops the old one. It also merges the
+ * control rows of those targets, which are the facts that must not go back in time, such as users
+ * and holds.
  */
 #ifndef SR_NODE_DATADIR_CREATE_H
 #define SR_NODE_DATADIR_CREATE_H
@@ -23,9 +28,10 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/backup/remainder.h"
-#include "storage/state/control/install.h"
+#include "storage/state/takeover/install.h"
 
-/* How long the slots of the other configured members stay reserved (decision 0121). */
+/* For how long the other configured members can join without a token (decision 0121). The time is
+ * limited, because a listed machine may have been stolen. */
 #define SR_RESERVED_HOURS 24
 #define SR_CREATE_JOIN_HINT                                                                        \
     "the other nodes of cluster.members join it if they start with an empty data_dir within 24 "   \
@@ -38,20 +44,27 @@ struct sr_create_history {
     uint64_t commit_ms; /* of that revision */
 };
 
-/* What the sources of a takeover have once it is announced. All is borrowed. */
+/* What the backup targets have after the announcement. The old cluster can store changes until
+ * then, so they are read again. All is borrowed. */
 struct sr_create_inheritance {
     struct sr_bytes later_rows; /* that have arrived since the plan; a merged list */
+    /* The backups that were read. The new cluster keeps all others, which may have more. */
     const struct sr_inherited *inherited;
-    bool has_missed_sources;               /* as in the catalog */
+    /* A target could not be read, so the new cluster must check its targets for legal holds before
+     * it erases anything. */
+    bool has_missed_sources;
     const struct sr_config_backup *backup; /* of the old cluster's last policy; NULL: unknown */
 };
 
 /* The takeover for which the directory is created (decision 0200). All is borrowed. */
 struct sr_create_takeover {
-    /* It has the new cluster's ID. NULL for an import or a rehearsal, which start another store. */
+    /* The signed generation, which has the new cluster's ID. It is NULL for an import or a
+     * rehearsal, which replace no cluster. */
     Strongroom__SignedGeneration *generation;
-    const struct sr_backup_secret *backup_secret; /* whose signing key that names; likewise NULL */
-    uint64_t *abandoned_clusters;                 /* as in Membership */
+    /* The secret whose signing key the generation names. It is NULL if the generation is. */
+    const struct sr_backup_secret *backup_secret;
+    /* Later clusters that this takeover gives up. Their disks still have subject keys. */
+    uint64_t *abandoned_clusters;
     size_t abandoned_count;
     /* Called once the state is complete, and before the directory is installed. So a takeover that
      * fails in the long part stops no cluster, and none serves before it is announced. Set together
@@ -76,9 +89,11 @@ struct sr_create {
     uint64_t member_id;                /* random */
     struct sr_audit_origin origin;     /* a "restore" by this process; the caller may amend it */
     struct sr_create_takeover takeover;
-    bool skips_revisions; /* finish skips to sr_first_revision; the caller may set it */
-    /* Finish installs these rows of other sources, a borrowed merged list; the caller may set it.
-     */
+    /* Makes sr_create_finish skip ahead to sr_first_revision, so that no revision of the old
+     * cluster is issued again. The caller sets it, unless it skips while it builds the state. */
+    bool skips_revisions;
+    /* The rows of other sources, which sr_create_finish installs. The caller may set this to a
+     * borrowed merged list. */
     struct sr_bytes control_rows;
     /* As in struct sr_create_history; the caller of a takeover sets them. */
     int64_t old_revision;
@@ -90,8 +105,9 @@ struct sr_create {
 };
 
 /* Starts building in dest->work/new, which must not exist. The IDs and members of @config are
- * replaced. @dest must outlive
- * @create. Always close @create, also after an error. */
+ * replaced by those of the new cluster. @dest must outlive @create. Always close @create, also
+ * after an error. Returns SR_EXISTS if the destination is not empty, and the errors of
+ * sr_datadir_open. */
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     const struct sr_destination *dest, struct sr_create_source from,
                     struct sr_err *err);
@@ -99,7 +115,9 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);
 /* Call this once the state is complete. Records its origin in the audit log, installs the control
  * rows, announces the takeover, adds a matching Raft log, and moves the directory to its
- * destination. @ret_point: where the node will start, without the configuration. */
+ * destination. @ret_point: where the node will start, without the configuration. Fails as the
+ * storage, the announce callback, and sr_destination_install do. After a failure, the announcement
+ * may already have stopped the old cluster. */
 int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
                      struct sr_err *err);
 /* Releases @create. An unfinished directory is left in dest->work. */

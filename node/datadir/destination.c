@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Resolves, fills, and moves the destination of a data directory. Symlinks are resolved manually,
- * since their target may not exist yet. Ownership is changed without following symlinks, because
- * another user may have planted one.
+ * Puts a data directory that a command has built, such as a restore, in the place where the node
+ * expects it.
+ *
+ * The command builds it in a work directory next to the destination, and one rename installs it, so
+ * a crash leaves no partial directory. A mount point cannot be renamed. Its work directory is
+ * inside it, and the entries are moved one by one. Symlinks are resolved first, or the rename would
+ * act on the link. That is done manually, since their target may not exist yet.
+ *
+ * The command usually runs as root, and the node does not, so the files must change their owner.
+ * That follows no link, because another user may have planted one to gain a file of root.
  */
 #include "node/datadir/destination.h"
 
@@ -21,8 +28,9 @@
 
 /* On a mounted disk, directories with this prefix hold what was moved aside. */
 #define ASIDE_PREFIX "before."
-#define LINKS_MAX    40
-#define DEPTH_MAX    8 /* more than a data directory has */
+/* Ends a loop of symlinks. Linux has the same limit. */
+#define LINKS_MAX 40
+#define DEPTH_MAX 8 /* more than a data directory has */
 
 /* ---- Resolving ---- */
 
@@ -34,7 +42,8 @@ static void strip_slashes(char *path)
     }
 }
 
-/* Replace @path, which is a link, by its target, @to. */
+/* Replaces @path, which is a link, by its target @to. A relative one starts at the link's
+ * directory. */
 static void follow_one(char path[PATH_MAX], const char *to)
 {
     char next[PATH_MAX];
@@ -49,7 +58,8 @@ static void follow_one(char path[PATH_MAX], const char *to)
     strip_slashes(path);
 }
 
-/* Follow all links. The last target may be missing: a directory is made there later. */
+/* Follows the links of the last component, which is the one that a rename would replace. The last
+ * target may be missing, and a directory is made there later. */
 static int follow(char path[PATH_MAX], struct sr_err *err)
 {
     char to[PATH_MAX];
@@ -74,16 +84,21 @@ static bool is_mounted(const char *path)
         (more.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0) {
         return (more.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
     }
+    /* Older kernels lack that attribute. Comparing the devices misses only a bind mount within one
+     * file system. */
     return stat(path, &own) == 0 && stat(SR_PATH(path, ".."), &above) == 0 &&
            own.st_dev != above.st_dev;
 }
 
-/* The service's user owns /var/lib/strongroom, and cannot rename it either. */
+/* A rename needs write access to the parent. The service's user owns /var/lib/strongroom, but not
+ * /var/lib, so for that user the directory is like a mount point. */
 static bool is_parent_read_only(const char *path)
 {
     return access(path, W_OK) == 0 && access(SR_PATH(path, ".."), W_OK) != 0;
 }
 
+/* Chooses the owner of the existing directory. Without one, the owner of the master key file is the
+ * node's user, since only that user may read the key. */
 static void find_owner(struct sr_destination *dest, const char *master_key_file)
 {
     struct stat info;
@@ -119,6 +134,8 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 
 /* ---- Contents ---- */
 
+/* Whether @name is no part of a data directory. A mount point also has the file system's own entry,
+ * earlier contents, and the work directory, and would otherwise never count as empty. */
 static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
     return dest->is_mount && (strcmp(name, "lost+found") == 0 ||
@@ -126,7 +143,7 @@ static bool is_ignored(const struct sr_destination *dest, const char *name)
                               strcmp(name, strrchr(dest->work, '/') + 1) == 0);
 }
 
-/* Call @call for each entry of @dir, except those of the file system and our own. */
+/* Calls @call for each entry of @dir that is not ignored. A missing @dir has none. */
 static int for_each_entry(const struct sr_destination *dest, const char *dir,
                           int (*call)(const struct sr_destination *dest, const char *dir,
                                       const char *name, void *arg, struct sr_err *err),
@@ -162,6 +179,8 @@ int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
 int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
 {
     struct sr_destination dest;
+    /* Only an empty directory with an unfinished restore is rejected, because a node would
+     * bootstrap an empty cluster there. Other problems are left to the opening of the directory. */
     if (sr_destination_resolve(data_dir, NULL, SR_DESTINATION_RESTORING, &dest, NULL) != SR_OK ||
         access(dest.work, F_OK) != 0 || sr_destination_check(&dest, NULL) != SR_OK) {
         return SR_OK;
@@ -172,7 +191,8 @@ int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
                       dest.work);
 }
 
-/* Checks both places, because the command may have run as another user. */
+/* Checks both inside and next to the directory, because the command may have run as another user,
+ * with other rights to the parent. */
 bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX])
 {
     static const char *const operations[] = {SR_DESTINATION_RESTORING, SR_DESTINATION_RECOVERING,
@@ -206,6 +226,8 @@ static int chown_entry(int dir_fd, const char *name, const struct sr_destination
 {
     struct stat info;
     int failed = 0;
+    /* The check and the change use one descriptor, so the name cannot be replaced in between.
+     * O_NONBLOCK keeps a planted FIFO from blocking the open. */
     int fd = openat(dir_fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) {
         return errno;
@@ -242,40 +264,69 @@ int sr_destination_chown(const struct sr_destination *dest, const char *path, st
 
 /* ---- Moving ---- */
 
-/* @arg: the directory to move it to. */
-static int move_one(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
-                    struct sr_err *err)
+/* The entries of a mount point are moved in three groups. A node rejects a directory that has a log
+ * or a state, but no format file (datadir.c). So the data arrives first and leaves last, and the
+ * format file does the opposite. In another order, a crash could leave only files such as `joined`,
+ * and a node would start there as a new, empty member. */
+enum entry_group { GROUP_DATA, GROUP_OTHER, GROUP_FORMAT };
+
+static enum entry_group group_of(const char *name)
 {
+    if (strcmp(name, SR_DIR_LOG) == 0 || strcmp(name, SR_DIR_STATE) == 0) {
+        return GROUP_DATA;
+    }
+    return strcmp(name, SR_FILE_FORMAT) == 0 ? GROUP_FORMAT : GROUP_OTHER;
+}
+
+struct move {
+    enum entry_group group;
+    const char *to; /* a directory */
+};
+
+static int move_if_in_group(const struct sr_destination *dest, const char *dir, const char *name,
+                            void *arg, struct sr_err *err)
+{
+    const struct move *move = arg;
     const char *from = SR_PATH(dir, name);
-    const char *to = SR_PATH(arg, name);
+    const char *to = SR_PATH(move->to, name);
     (void)dest;
-    return rename(from, to) == 0 ? SR_OK
-                                 : sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to);
+    if (group_of(name) == move->group && rename(from, to) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to);
+    }
+    return SR_OK;
 }
 
-static int move_except_format(const struct sr_destination *dest, const char *dir, const char *name,
-                              void *arg, struct sr_err *err)
+/* Without the syncs, a power failure could keep the renames of a later group and lose these. */
+static int move_group(const struct sr_destination *dest, enum entry_group group, const char *from,
+                      const char *to, struct sr_err *err)
 {
-    return strcmp(name, SR_FILE_FORMAT) == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
-}
-
-/* Move the format file last: without it, this is no data directory. */
-static int move_contents(const struct sr_destination *dest, const char *from, struct sr_err *err)
-{
-    char to[PATH_MAX];
-    memcpy(to, dest->path, sizeof(to));
-    SR_TRY(for_each_entry(dest, from, move_except_format, to, err));
+    struct move move = {.group = group, .to = to};
+    SR_TRY(for_each_entry(dest, from, move_if_in_group, &move, err));
     SR_TRY(sr_file_sync_dir(to, err));
-    SR_TRY(move_one(dest, from, SR_FILE_FORMAT, to, err));
-    return sr_file_sync_dir(to, err);
+    return sr_file_sync_dir(from, err);
+}
+
+static int fill_mount(const struct sr_destination *dest, const char *from, struct sr_err *err)
+{
+    SR_TRY(move_group(dest, GROUP_DATA, from, dest->path, err));
+    SR_TRY(move_group(dest, GROUP_OTHER, from, dest->path, err));
+    return move_group(dest, GROUP_FORMAT, from, dest->path, err);
+}
+
+static int empty_mount(const struct sr_destination *dest, const char *to, struct sr_err *err)
+{
+    SR_TRY(move_group(dest, GROUP_FORMAT, dest->path, to, err));
+    SR_TRY(move_group(dest, GROUP_OTHER, dest->path, to, err));
+    return move_group(dest, GROUP_DATA, dest->path, to, err);
 }
 
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err)
 {
+    /* Building the directory can take hours, so the destination is checked again. */
     SR_TRY(sr_destination_check(dest, err));
     SR_TRY(sr_destination_chown(dest, from, err));
     if (dest->is_mount) {
-        return move_contents(dest, from, err);
+        return fill_mount(dest, from, err);
     }
     if (chmod(from, dest->mode) != 0 || rename(from, dest->path) != 0) {
         return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, dest->path);
@@ -321,7 +372,7 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
                    ? SR_OK
                    : sr_err_errno(err, SR_IO, errno, "%s: failed to move it aside", dest->path);
     }
-    return mkdir(ret, 0700) == 0 ? for_each_entry(dest, dest->path, move_one, ret, err)
+    return mkdir(ret, 0700) == 0 ? empty_mount(dest, ret, err)
                                  : sr_err_errno(err, SR_IO, errno, "create %s", ret);
 }
 
@@ -340,6 +391,8 @@ void sr_destination_become_owner(const char *data_dir, const char *master_key_fi
 {
     struct stat dir;
     struct stat key;
+    /* The command must still be able to read the master key, so both need the same owner. The
+     * groups are changed first, because only root may change them. */
     if (geteuid() == 0 && stat(data_dir, &dir) == 0 && master_key_file != NULL &&
         stat(master_key_file, &key) == 0 && dir.st_uid == key.st_uid && dir.st_uid != 0 &&
         setgroups(0, NULL) == 0 && setegid(dir.st_gid) == 0) {

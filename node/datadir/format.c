@@ -1,6 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads and writes DIR/format. It is text with a checksum, and is replaced atomically.
+ * Reads and writes DIR/format, which identifies a data directory. It is text, so that any version
+ * can read its format number (decision 0164). It has a checksum, and is replaced atomically,
+ * because a wrong field could let a node that has lost its data vote again. These fields need
+ * explanation:
+ *
+ *   - compatible: features of a newer version that this one may ignore. They are written back, so
+ *     that they survive a downgrade.
+ *   - incompatible: features that it must not ignore. This version knows none.
+ *   - incarnation: a random number, never 0, by which peers recognize this directory.
+ *   - initialN: the incarnations of the members that bootstrapped the cluster. Its ID is derived
+ *     from them. A node that has joined later has none.
+ *   - started: the log has been started, so a missing file is now data loss.
+ *   - removed: the cluster has removed this member, so no node may run here.
  */
 #include "node/datadir/format.h"
 
@@ -17,7 +29,11 @@
 #include "proto/file_names.h"
 #include "proto/level.h"
 
-#define FORMAT_NUMBER   2
+/* Raise this when anything in the directory changes incompatibly, including the Raft log, the
+ * catalog of backups, and the state hash. Otherwise older data is misread, or appears corrupt. */
+#define FORMAT_NUMBER 3
+/* The longest file of this version, with a name of 63 bytes and all initial members, has about half
+ * this size. */
 #define FORMAT_TEXT_MAX 1024
 #define NAME_FIELD      "\ncluster_name="
 #define CHECKSUM_LINE   "crc32=%08" PRIx32
@@ -43,7 +59,8 @@ int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
     return sr_file_replace(path, text, strlen(text), err);
 }
 
-/* Reads the number after "\n<name>=", up to the end of its line. */
+/* Reads the number after "\n<name>=", up to the end of its line. The newline keeps "compatible"
+ * from matching the end of "incompatible". */
 static bool read_field(const char *text, const char *name, int base, uint64_t *ret_value)
 {
     char start[32];
@@ -92,6 +109,8 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
     if (strncmp(text, title, strlen(title)) != 0 || !read_field(text, "format", 10, &format)) {
         return sr_err_set(err, SR_FORMAT, "%s/format is not a Strongroom format file", dir->path);
     }
+    /* This precedes the checksum, because a newer format may have another layout, and must not be
+     * reported as corrupt. */
     if (format > FORMAT_NUMBER) {
         return sr_err_set(err, SR_FORMAT,
                           "data_dir %s has format %" PRIu64
@@ -107,6 +126,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
         !read_field(text, "removed", 10, &removed) || !read_field(text, "started", 10, &started)) {
         return sr_err_set(err, SR_CORRUPT, "%s/format is truncated or corrupt", dir->path);
     }
+    /* This follows the checksum, so that a corrupt number is not reported as an old version. */
     if (format < FORMAT_NUMBER) {
         return sr_err_set(err, SR_FORMAT, "data_dir %s was " SR_OLD_FORMAT_HINT, dir->path);
     }
@@ -119,6 +139,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
     dir->started = started != 0;
     dir->removed = removed != 0;
     read_initial(text, &dir->initial);
+    /* The name is used only in messages, so it is optional. */
     const char *name = strstr(text, NAME_FIELD);
     name = name == NULL ? "?" : name + strlen(NAME_FIELD);
     snprintf(dir->cluster_name, sizeof(dir->cluster_name), "%.*s", (int)strcspn(name, "\n"), name);

@@ -1,10 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Copies the recovery source's state into the new data directory as a snapshot, chunk by chunk,
- * replacing its membership and Raft configuration with those of the new cluster.
+ * Creates a new cluster from the data directory of a surviving member, the recovery source, after
+ * the quorum is lost for good (decision 0012). It gets new IDs, or a lost member could return to a
+ * different history.
+ *
+ * The source's files are bound to its own keys and IDs, so they cannot simply be moved. Its state
+ * is copied as a snapshot, chunk by chunk, with the membership and Raft configuration of the new
+ * cluster, in which this node is the only voter. The log is not copied, so the caller has applied
+ * all of it.
  */
 #include "node/datadir/from_recovery_source.h"
 
+#include "base/check.h"
 #include "node/datadir/create.h"
 #include "storage/snapshot/new_cluster.h"
 #include "storage/state/cluster/cluster.h"
@@ -17,6 +24,7 @@ static int copy_chunks(struct sr_snapshot_reader *reader, struct sr_snapshot_wri
     while ((status = sr_snapshot_reader_next(reader, &chunk, err)) == SR_OK) {
         SR_TRY(sr_snapshot_writer_put(writer, &chunk, err));
     }
+    /* The reader reports the end of the snapshot as SR_NOT_FOUND. */
     return status == SR_NOT_FOUND ? sr_snapshot_writer_finish(writer, err) : status;
 }
 
@@ -39,7 +47,11 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
                       const struct sr_destination *dest, const struct sr_recovery *recovery,
                       struct sr_recovered *ret, struct sr_err *err)
 {
+    /* Entries that sr_recovery_source_replay has not applied would be lost silently. */
+    sr_check(sr_store_applied_index(source->store) >= source->log_state.last_index);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(source->store);
+    /* The store's membership is shared and immutable, so a copy gets the mark of a rehearsal. That
+     * is an exercise, whose members never write to the real backup targets. */
     Strongroom__Membership previous = *membership;
     Strongroom__Rehearsal rehearsal = STRONGROOM__REHEARSAL__INIT;
     if (recovery->rehearsal_ms != 0) {
@@ -54,10 +66,14 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
     SR_TRY(sr_create_begin(
         &create, config, dest,
         (struct sr_create_source){source->cluster_id, &previous, recovery->takeover}, err));
+    /* The lost members may have issued later revisions, which clients use as fencing tokens, so the
+     * new cluster skips ahead. It also takes later users, holds, and erasures from the backups. */
     create.skips_revisions = true;
     create.control_rows = recovery->control_rows;
     sr_store_point(source->store, &point);
     sr_buf_close(&point.configuration);
+    /* The takeover compares this point with the backups, to find those with records that it
+     * lacks. */
     create.old_revision = point.revision;
     create.old_commit_ms = point.commit_ms;
     SR_TRY(make_state(&create, source, err));

@@ -13,8 +13,8 @@
 #include "node/datadir/message_file.h"
 #include "node/encryption/internal.h"
 #include "storage/mvcc/index/entries.h"
-#include "storage/state/erasure/erasure.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/subject/erasure.h"
 
 /* The log syncs once per frame, so its sync count is its frame count. */
 static uint64_t since_start(const struct sr_rotation *rotation)

@@ -1,7 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Enforces the rules of a promotion. A node stores one proposal in each round, so only one can
- * reach a majority, even if two operators use the same round.
+ * Enforces the rules of a promotion, which makes the standbys of a region a new cluster after the
+ * voters are lost. The new cluster continues the log of one standby, the source.
+ *
+ * A cluster must not get two successors, even if the command is interrupted, runs twice at once, or
+ * is malicious. So the standbys are the acceptors of single-decree Paxos (decision 0138). In
+ * numbered rounds, they agree on a decision, which names the source and the new voters. A NULL
+ * decision is a cancellation. Each request carries statuses that the standbys have signed, as the
+ * proof that a majority has completed the previous step:
+ *
+ *   1. Detach stores a proposal, and makes the node ignore its leader, so that its log is final.
+ *   2. Decide accepts a proposal that a majority has stored.
+ *   3. Promote, or Attach for a cancellation, executes what a majority has accepted.
+ *
+ * These invariants hold unless two operators declare that the other standbys are gone:
+ *
+ *   - A node stores one proposal in each round, and rejects earlier rounds. So only one proposal
+ *     can reach a majority, even if two operators use the same round.
+ *   - Once a majority has accepted a promotion, later rounds can only repeat it, unless all
+ *     standbys cancel it together.
  */
 #include "node/failover/acceptor.h"
 
@@ -14,9 +31,10 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
-#include "storage/state/cluster/promotion.h"
+#include "storage/state/takeover/promotion.h"
 
-/* For how long a status shows that its member has no leader. Includes the clocks' difference. */
+/* For how long a status shows that its member has no leader. Includes the clocks' difference. With
+ * older statuses, a promotion needs a second certificate (check_recent). */
 #define STATUS_AGE_MS_MAX 30000
 
 void sr_failover_describe(const Strongroom__V1__LineageFile *file,
@@ -27,6 +45,8 @@ void sr_failover_describe(const Strongroom__V1__LineageFile *file,
     sr_store_point(store, &point);
     sr_buf_close(&point.configuration);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    /* The generation ranks the clusters that have held this store. The decision needs it to give
+     * the new cluster a higher one, which stops the old cluster. */
     Strongroom__Generation generation =
         sr_generation_of(membership, file->lineage, status->header->cluster_id);
     status->store_id = generation.store_id;
@@ -43,12 +63,15 @@ void sr_failover_describe(const Strongroom__V1__LineageFile *file,
     status->last_term = info->last_term;
     status->leader = info->active_leader;
     status->starting = info->is_starting;
+    /* A heartbeat at a backup target shows a running cluster only if it is later than this last
+     * contact with a leader. */
     status->contact_ms =
         status->time_ms > info->leader_silence_ms ? status->time_ms - info->leader_silence_ms : 0;
     status->applied_index = point.index;
     status->applied_term = point.term;
     status->revision = point.revision;
     status->revision_time_ms = point.commit_ms;
+    /* The decision records this, so that the old cluster's later audit entries can be exported. */
     status->audit_entry = sr_store_audit_span(store).head.number;
 }
 
@@ -82,12 +105,19 @@ static int check_request(struct check *check)
     if (request->cluster_id != own->header->cluster_id) {
         return reject(check, "this node belongs to another cluster");
     }
+    /* Voters can be acceptors too, as when a promoted cluster has lost its source. The last test
+     * keeps these calls from freezing the voters of a cluster that has no standbys, and was never
+     * promoted. */
     if (self == NULL || !sr_is_acceptor(own->membership, self->region, self->id) ||
         !sr_membership_allows_promotion(own->membership)) {
         return reject(check, "this node is not a standby");
     }
     check->region = self->region;
-    /* The clock bounds the round, so that no caller can use up all rounds. */
+    /* The clock bounds the round, so that no caller can use up all rounds, and round 0 means that
+     * none has begun. Promote needs a decision, and Attach must have none. The decision must extend
+     * the lineage, the list of promotions so far: its term must be higher than theirs, and its
+     * cluster ID must not be a predecessor's, because members order promotions by term, and find
+     * their successor by cluster ID. */
     if (request->round == 0 || request->round > own->time_ms ||
         request->n_statuses > SR_MEMBERS_MAX ||
         check->call->method == (decision == NULL ? SR_FAILOVER_PROMOTE : SR_FAILOVER_ATTACH) ||
@@ -100,7 +130,9 @@ static int check_request(struct check *check)
     return request->round < own->round ? reject(check, "a later round has begun") : SR_OK;
 }
 
-/* A status that does not verify is skipped, so that one member cannot block the others. */
+/* Collects the statuses that their members have signed. A repeated one is skipped, or one standby
+ * could pass for a majority. One that does not verify is skipped too, and is no error, so that one
+ * member cannot block the others. */
 static void read_statuses(struct check *check)
 {
     const Strongroom__Membership *membership = check->own->membership;
@@ -112,6 +144,9 @@ static void read_statuses(struct check *check)
         }
         uint64_t id = status->header->member_id;
         const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+        /* This node has no name for a member that has joined while it was lagging. It then verifies
+         * only that the signer has a peer certificate, which is why such a status counts toward no
+         * majority. */
         bool is_known = member != NULL && member->name[0] != 0;
         if (status->signature == NULL ||
             (is_known && !sr_is_acceptor(membership, check->region, id)) ||
@@ -127,6 +162,8 @@ static void read_statuses(struct check *check)
     }
 }
 
+/* A leader steps down when it loses its quorum, so one standby that still hears a leader shows that
+ * the old cluster can accept writes. */
 static bool is_primary_alive(const struct check *check)
 {
     bool is_alive = check->own->leader != 0;
@@ -136,7 +173,9 @@ static bool is_primary_alive(const struct check *check)
     return is_alive;
 }
 
-/* The caller may have omitted this node's status, or sent an old one. */
+/* Whether a standby has read a heartbeat at a backup target that shows a running cluster. That
+ * distinguishes a lost link from a lost region. This node uses its current status, because the
+ * caller may have omitted it, or sent an old one. */
 static bool has_recent_heartbeat(const struct check *check)
 {
     struct sr_statuses statuses = {{check->own}, 1};
@@ -148,6 +187,10 @@ static bool has_recent_heartbeat(const struct check *check)
     return sr_find_recent_heartbeat(&statuses) != NULL;
 }
 
+/* Requires an approval, which is the signature of a second person, for a call that could stop a
+ * running cluster or create a second successor. One stolen certificate is then not enough for that.
+ * SR_KEY reaches the command as a denial, which ends its run, whereas it tries again after
+ * SR_REJECTED. A cancellation stops no cluster, so it needs an approval only for a minority. */
 static int check_approval(const struct check *check)
 {
     const sr_failover_request *request = check->request;
@@ -170,6 +213,7 @@ static int check_approval(const struct check *check)
                           "the primary region still has a quorum, so a promotion needs a second "
                           "certificate");
     }
+    /* A rehearsal is an exercise on copies. It stops no cluster, so the real one may be running. */
     if (request->decision != NULL && !request->decision->rehearsal && has_recent_heartbeat(check)) {
         return sr_err_set(
             check->err, SR_KEY,
@@ -180,6 +224,8 @@ static int check_approval(const struct check *check)
                : SR_OK;
 }
 
+/* Rejects the promotion of a region that already serves, and voters from other regions. Unlike the
+ * conditions in check_approval, these cannot be overridden by an approval. */
 static int check_region(const struct check *check)
 {
     const Strongroom__Promotion *decision = check->request->decision;
@@ -190,6 +236,7 @@ static int check_region(const struct check *check)
     }
     for (size_t i = 0; i < decision->n_voters; i++) {
         const Strongroom__MemberInfo *voter = sr_cluster_member(membership, decision->voters[i]);
+        /* An unknown voter may have been added while this node was lagging, so it is no error. */
         if (voter != NULL && strcmp(voter->region, decision->region) != 0) {
             return reject(check, "the voters must be members of the promoted region");
         }
@@ -197,11 +244,16 @@ static int check_region(const struct check *check)
     return SR_OK;
 }
 
+/* Returns the number of acceptors of which a majority is needed. It includes the standbys of all
+ * regions, or two regions could each be promoted. A member that is not known to have ever started
+ * counts only if it has sent a status. */
 static size_t count_all(const struct check *check)
 {
     return sr_count_acceptors(check->own->membership, check->region, &check->acceptors);
 }
 
+/* With allows_minority, the operator declares that the other standbys are gone, and one is enough.
+ * check_approval has required a second certificate for that. */
 static int check_majority(const struct check *check, size_t count, const char *what)
 {
     return count > (check->request->allows_minority ? 0 : count_all(check) / 2)
@@ -211,7 +263,9 @@ static int check_majority(const struct check *check, size_t count, const char *w
                             count_all(check), what);
 }
 
-/* Statuses from a past outage must not promote a standby after the primary region has returned. */
+/* Statuses from a past outage must not promote a standby after the primary region has returned. A
+ * cancellation is exempt, because it stops no cluster. So is an approved call, which may replace a
+ * running cluster anyway. */
 static int check_recent(const struct check *check)
 {
     size_t count = 0;
@@ -228,6 +282,10 @@ static int check_recent(const struct check *check)
 
 /* ---- The steps ---- */
 
+/* Checks the operator's signature. A proposal is signed by the operator who has made it, although
+ * another one may pass it on. A decision is signed by the caller, who may be finishing another
+ * operator's promotion. Only the second kind stops old members, so a mere proposal cannot do
+ * that. */
 static int check_signature(const struct check *check, enum sr_statement_kind kind)
 {
     const Strongroom__Promotion *decision = check->request->decision;
@@ -254,9 +312,12 @@ static int check_detach(const struct check *check)
     if (is_new) {
         SR_TRY(check_signature(check, SR_STATEMENT_PROPOSAL));
     }
+    /* A detached standby stops replicating, so it must not detach for a promotion that has too few
+     * participants to succeed. */
     return check_majority(check, check->acceptors.count, "take part");
 }
 
+/* @status must be this node's or an acceptor's, so that its member is in the membership. */
 static bool is_omitted(const struct check *check, const sr_failover_status *status)
 {
     const Strongroom__Promotion *decision = check->request->decision;
@@ -266,7 +327,9 @@ static bool is_omitted(const struct check *check, const sr_failover_status *stat
            !sr_promotion_has_voter(decision, member->id);
 }
 
-/* Otherwise the caller could make any standby the source, by naming no other voter. */
+/* Whether the decision leaves out a standby of the region that has stored the proposal. The source
+ * is compared only with the other voters, so the caller could otherwise make any standby the
+ * source, by naming no other voter. */
 static bool omits_voter(const struct check *check, const struct sr_statuses *stored)
 {
     bool omits = is_omitted(check, check->own);
@@ -287,14 +350,18 @@ static int check_decide(const struct check *check)
         !sr_decision_equals(decision, check->own->proposal)) {
         return reject(check, "this node has not stored the proposal");
     }
-    /* Only if all reject its round is it certain that none has acted on the decision, or will. */
+    /* A standby that is missing may already have started the decided cluster. Only if all have
+     * moved to this round is it certain that none has acted on the earlier decision, or will. */
     if (earlier != NULL && decision == NULL && stored.count < count_all(check) &&
         !request->allows_minority) {
         return reject(check, "only all standbys together can cancel a decision");
     }
+    /* This is the rule of Paxos: a majority may have accepted the earlier decision. */
     if (earlier != NULL && decision != NULL && !sr_decision_equals(decision, earlier)) {
         return reject(check, "another promotion is already decided");
     }
+    /* The source and the voters are checked only for a new decision. An earlier one has passed
+     * these checks, and must be finished even if some of its voters no longer respond. */
     if (earlier == NULL && decision != NULL && !sr_decision_fits(decision, &members)) {
         return reject(check, "the source is not the most advanced of the detached voters");
     }
@@ -304,6 +371,8 @@ static int check_decide(const struct check *check)
     return check_majority(check, stored.count, "have stored the proposal");
 }
 
+/* Checks a Promote or an Attach. This node need not have accepted the decision itself, because the
+ * signed statuses of a majority prove it. A cancellation has no decision that could be signed. */
 static int check_decided(const struct check *check)
 {
     const sr_failover_request *request = check->request;
@@ -315,7 +384,9 @@ static int check_decided(const struct check *check)
 
 /* ---- The next file ---- */
 
-/* The source corrects the revision and the other members when it has applied its whole log. */
+/* Returns a copy of @file that records the promoted cluster, which the node enters at its next
+ * start. The revision and the other members are provisional. The source corrects them when it has
+ * applied its whole log. */
 static Strongroom__V1__LineageFile *with_successor(const struct check *check,
                                                    Strongroom__V1__LineageFile file)
 {
@@ -329,16 +400,23 @@ static Strongroom__V1__LineageFile *with_successor(const struct check *check,
     promotion.approved_by = approval != NULL ? approval->name : NULL;
     sr_promotion_complete(&promotion, check->own->membership, promotion.committed_revision, 0,
                           others);
+    /* A full lineage drops its oldest promotion, to make space for the new one. A member of the
+     * cluster before that one is then rejected as one of another cluster. */
     for (size_t i = count == SR_PROMOTIONS_MAX; i < count; i++) {
         promotions[successor.n_promotions++] = file.lineage->promotions[i];
     }
     promotions[successor.n_promotions++] = &promotion;
     successor.promotions = promotions;
     file.successor = &successor;
+    /* The audit entry of the promotion is written after the restart, when the operator's connection
+     * is gone. */
     file.client = check->call->client;
     return sr_lineage_file_copy(&file);
 }
 
+/* Returns a copy of @file after a Detach, a Decide, or an Attach. Detach stores the proposal, and
+ * Decide accepts the stored one. Attach does both, because this node may have missed the round in
+ * which a majority has accepted the cancellation. */
 static Strongroom__V1__LineageFile *with_round(const struct check *check,
                                                Strongroom__V1__LineageFile file)
 {
@@ -352,6 +430,8 @@ static Strongroom__V1__LineageFile *with_round(const struct check *check,
         file.accepted_round = file.round;
         file.accepted = file.proposal;
     }
+    /* A proposed cancellation does not detach a node. Nor does it attach one, because the promotion
+     * can still be decided, and relies on this node's log. */
     file.detached = method != SR_FAILOVER_ATTACH && (file.detached || request->decision != NULL);
     return sr_lineage_file_copy(&file);
 }
@@ -362,6 +442,8 @@ int sr_failover_accept(const Strongroom__V1__LineageFile *file, const sr_failove
 {
     struct check check = {
         .call = call, .request = call->request, .own = own, .verifier = verifier, .err = err};
+    /* This node has executed a promotion. If it took part in a later round, it could help to cancel
+     * a cluster that it is about to start. */
     if (sr_lineage_successor(file->successor, own->header->cluster_id) != NULL) {
         return reject(&check, "this node is restarting in the new cluster");
     }
@@ -374,6 +456,8 @@ int sr_failover_accept(const Strongroom__V1__LineageFile *file, const sr_failove
     SR_TRY(call->method == SR_FAILOVER_DETACH   ? check_detach(&check)
            : call->method == SR_FAILOVER_DECIDE ? check_decide(&check)
                                                 : check_decided(&check));
+    /* A missing majority would fail this check too, so it comes last, or the error would wrongly
+     * blame the clocks. */
     SR_TRY(check_recent(&check));
     *ret = call->method == SR_FAILOVER_PROMOTE ? with_successor(&check, *file)
                                                : with_round(&check, *file);

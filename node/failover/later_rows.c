@@ -1,7 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Starts a reader for each target of a policy, merges their rows, and repeats that for a later
- * policy among them. Then it keeps the rows that are newer than the store's.
+ * Collects the changes of access that a standby has missed, before it is promoted (decision 0203).
+ * Without them, the new cluster could revive a deleted user, or erase a person under a legal hold.
+ *
+ * Each such fact is a control row, with a stamp that orders its changes. Backups carry the rows.
+ *
+ *   1. Read all backup targets of the standby's policy in parallel, and keep the highest stamp of
+ *      each row.
+ *   2. The policy is a row too. A later one may have moved the backups, so read its targets also.
+ *   3. Keep the rows that are newer than the standby's own.
+ *
+ * A target may have been lost with the primary region, so no target can fail the search. Each
+ * reason why rows may be missing becomes a loss, to which the operator must consent before the
+ * promotion is decided. The source then searches again, and only records the losses.
  */
 #include "node/failover/later_rows.h"
 
@@ -18,13 +29,16 @@
 #include "storage/state/history/time_search.h"
 #include "storage/state/policy/policy_state.h"
 
+/* The standby's own policy, and the later ones that are followed. Any further one is a loss. */
 #define POLICIES_MAX (1 + SR_LATER_POLICIES_MAX)
 #define MISSING      "users, the policy, holds, and erasures"
 
 struct search {
     const struct sr_later_rows_options *options;
     struct sr_standby_state standby;
-    struct sr_policy policies[POLICIES_MAX + 1]; /* the readers borrow from them */
+    /* The readers borrow from these. The extra one receives a policy beyond the limit, whose
+     * targets are not read. */
+    struct sr_policy policies[POLICIES_MAX + 1];
     struct sr_target_reader readers[POLICIES_MAX * SR_BACKUP_TARGETS_MAX];
     size_t reader_count;
     struct sr_buf rows; /* a merged list */
@@ -36,6 +50,7 @@ static void search_free(struct search *search)
     for (size_t i = 0; i < POLICIES_MAX + 1; i++) {
         sr_policy_close(&search->policies[i]);
     }
+    /* Rows are decrypted data about users and their access, so they are wiped. */
     sr_buf_wipe(&search->rows);
     sr_free(search);
 }
@@ -43,12 +58,15 @@ SR_DEFINE_AUTO_PTR(search_free, struct search *);
 
 /* ---- Losses ---- */
 
-/* @url may be empty. */
+/* Adds a loss whose text is @url, which may be empty, followed by @text. The list has space for one
+ * loss of each target, and for the two general ones. */
 static void add_loss(struct sr_later_rows *later, const char *url, const char *text,
                      const char *detail)
 {
     sr_check(later->loss_count < SR_PROMOTION_LOSSES_MAX);
     struct sr_later_loss *loss = &later->losses[later->loss_count++];
+    /* The URL is shortened to leave space for the text. The operator consents to that text, so an
+     * error message, which can vary between attempts, goes into the detail. */
     (void)snprintf(loss->text, sizeof(loss->text), "%.300s%s", url, text);
     (void)snprintf(loss->detail, sizeof(loss->detail), "%s", detail);
 }
@@ -76,6 +94,12 @@ static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_
                  " are not included, and it stops the promoted cluster",
                  "keep that cluster, or restore from its backups");
         break;
+    case SR_READER_FLOODED:
+        add_loss(later, url,
+                 " has too many announcements to find a later restore or recovery: its changes "
+                 "of " MISSING " are not included",
+                 "delete the invalid objects in " SR_ANNOUNCEMENT_PREFIX);
+        break;
     case SR_READER_INCOMPLETE:
         add_loss(later, url,
                  " has later backups that cannot be read: their changes of " MISSING
@@ -85,6 +109,10 @@ static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_
     }
 }
 
+/* Lists the certificates and identities that the rows revoke, so that the node can deny them the
+ * promotion. A row without a value records a deletion, and revokes nothing. The first byte of a
+ * row's ID is its kind. take_rows has validated the values, so no revocation is skipped as
+ * malformed. */
 static void list_revoked(struct sr_later_rows *later)
 {
     struct sr_reader reader = sr_reader_of(later->changes.rows.data, later->changes.rows.size);
@@ -109,7 +137,8 @@ static void list_revoked(struct sr_later_rows *later)
     }
 }
 
-/* A part of the rows could have a grant without the revocation that followed it. */
+/* Drops all rows if they do not fit in the first log entry of the new cluster. Keeping a part is
+ * not safe, because it could have a grant without the revocation that followed it. */
 static void limit_size(struct sr_later_rows *later)
 {
     const struct sr_control_changes *changes = &later->changes;
@@ -117,6 +146,7 @@ static void limit_size(struct sr_later_rows *later)
             changes->purged_keys.size >
         SR_PROMOTION_ROWS_BYTES_MAX) {
         sr_control_changes_close(&later->changes);
+        /* The backups no longer count as read, so the new cluster keeps them for a later merge. */
         later->inherited.count = 0;
         add_loss(later, "",
                  "the backups have too many later changes of " MISSING
@@ -127,6 +157,8 @@ static void limit_size(struct sr_later_rows *later)
 
 /* ---- Targets ---- */
 
+/* Compares locations and not names, because a later policy can rename a target, or move it under
+ * the same name. */
 static bool has_reader(const struct search *search, const struct sr_target_config *settings)
 {
     for (size_t i = 0; i < search->reader_count; i++) {
@@ -137,7 +169,10 @@ static bool has_reader(const struct search *search, const struct sr_target_confi
     return false;
 }
 
-/* A row that apply would reject must not cost the rows of the other targets. */
+/* Merges the rows of a finished @reader. They are validated for each target separately, because a
+ * row that apply would reject must not cost the rows of the other targets. A reader that failed
+ * halfway still contributes what it has read. The highest stamp wins, so the order of the targets
+ * does not matter. */
 static void take_rows(struct search *search, struct sr_target_reader *reader)
 {
     struct sr_err err = {0};
@@ -146,6 +181,9 @@ static void take_rows(struct search *search, struct sr_target_reader *reader)
         sr_control_merge(&search->rows);
         for (size_t i = 0; i < reader->fetched_count; i++) {
             const struct sr_fetched_backups *fetched = &reader->fetched[i];
+            /* The new cluster inherits the rows of these backups. It has their records only if its
+             * history has their last revision. Otherwise it must keep them, and their subject
+             * keys. */
             sr_inherited_add_fetched(
                 &search->result->inherited, fetched,
                 sr_history_has(search->options->store, fetched->revision, fetched->commit_ms));
@@ -161,28 +199,34 @@ static void take_rows(struct search *search, struct sr_target_reader *reader)
 /* Reads the targets of @policy that have not been read. @is_own: it is the standby's. */
 static void read_targets(struct search *search, const struct sr_policy *policy, bool is_own)
 {
+    /* The policy names the targets, but this node's access to them is in its own configuration. */
     const struct sr_config *config = search->options->config;
     SR_AUTO_PTR(sr_free)
     struct sr_config_backup *backup = sr_config_backup_with_access(
         policy->backup, config->target_access, config->target_access_count);
     size_t first = search->reader_count;
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        struct sr_target_config settings = sr_config_target_of(backup, &backup->targets[i]);
+        struct sr_target_config settings = backup->targets[i].settings;
         if (!has_reader(search, &settings)) {
             struct sr_target_reader *reader = &search->readers[search->reader_count++];
             reader->standby = &search->standby;
             reader->settings = settings;
+            /* The name selects the backups that the standby's catalog knows, and that need not be
+             * read. In a later policy, the same name can stand for another location. */
             reader->name = is_own ? backup->targets[i].name : NULL;
             sr_target_reader_start(reader);
         }
     }
+    /* All readers are started before the first is awaited, so that their timeouts overlap. */
     for (size_t i = first; i < search->reader_count; i++) {
         sr_target_reader_finish(&search->readers[i], search->options->stopping);
         take_rows(search, &search->readers[i]);
     }
 }
 
-/* A policy with a higher stamp than @known may be later than the standby's, which is the first. */
+/* Reads the targets of the standby's policy, and then those of each later policy in the rows. A
+ * policy counts as later if its stamp is higher than @known. Each one raises @known, so none is
+ * followed twice. */
 static void follow_policies(struct search *search, struct sr_control_stamp known)
 {
     for (size_t i = 0; i < POLICIES_MAX; i++) {
@@ -198,8 +242,9 @@ static void follow_policies(struct search *search, struct sr_control_stamp known
 
 /* ---- The standby ---- */
 
-/* Sets the clusters and the indexes of search->standby. Returns the stamp of its last committed
- * entry. */
+/* Sets the clusters and the indexes of search->standby. Returns the stamp of the last entry that is
+ * known to be committed. The applied index would not do, because the old cluster may have replaced
+ * the entries in between by a change of the policy. */
 static struct sr_control_stamp find_position(struct search *search)
 {
     const struct sr_later_rows_options *options = search->options;
@@ -211,6 +256,8 @@ static struct sr_control_stamp find_position(struct search *search)
     standby->generation = generation;
     standby->committed_index = options->committed_index;
     standby->applied_index = sr_store_applied_index(options->store);
+    /* The data directory can have entered a promoted cluster whose first entry never reached this
+     * standby. That cluster may have served, and stores its backups under its own ID. */
     for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
         if (lineage->promotions[i]->term > sr_lineage_term(membership->lineage)) {
             standby->later_clusters[standby->later_count++] = lineage->promotions[i]->cluster_id;
@@ -231,21 +278,29 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
     *ret = search->result = sr_zalloc(sizeof(**ret));
     search->options = options;
     SR_TRY(sr_policy_unpack(policy->settings, policy->n_settings, &search->policies[0], err));
+    /* A cluster without a catalog has not generated its backup secret yet. The readers need that
+     * secret to decrypt the rows without a recovery key. */
     SR_TRY(catalog->epoch > 0 ? sr_store_backup_secret(store, &secret, err) : SR_OK);
     search->standby.catalog = catalog;
     search->standby.secret = secret;
     follow_policies(search, find_position(search));
     SR_TRY(sr_control_changes_select(store, sr_buf_bytes(&search->rows), &(*ret)->changes, err));
+    /* This precedes the limit, so that a revoked certificate is denied even if the rows are
+     * dropped. */
     list_revoked(*ret);
     limit_size(*ret);
     return SR_OK;
 }
 
+/* The rows of erasures and purges have only hashes, so the matching names must be found in the
+ * store. That can scan all keys, and needs a store without threads, so it is a separate step. */
 int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *store,
                               struct sr_err *err)
 {
     if (later->changes.count > 0) {
         SR_TRY(sr_control_changes_find_erased(store, &later->changes, err));
+        /* The subjects and keys that were found go into the same log entry. If the rows were
+         * already dropped, this is not reached, so that loss is added only once. */
         limit_size(later);
     }
     return SR_OK;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the control rows that the backups have, and a standby lacks (decision 0203).
+ * Finds the control rows that the backups have, and a standby lacks (decision 0203). A control row
+ * is one fact that a takeover must not roll back, such as a user, a legal hold, or an erasure. A
+ * promotion makes standbys a new cluster, which continues the log of one of them, the source.
  *
  * A standby that was cut off before its primary region was lost misses the last legal holds and
  * revocations. If it were promoted as it is, it would erase a held person. So the source of a
@@ -8,6 +10,7 @@
  *
  * That happens twice. The command first requests the losses, so that the operator can accept them
  * before anything changes. The source reads again when its log is final, and installs that result.
+ * A loss in the second read is only recorded, because the promotion is already decided.
  */
 #ifndef SR_NODE_FAILOVER_LATER_ROWS_H
 #define SR_NODE_FAILOVER_LATER_ROWS_H
@@ -16,39 +19,59 @@
 
 #include "node/datadir/datadir.h"
 #include "storage/state/backup/remainder.h"
-#include "storage/state/control/install_command.h"
+#include "storage/state/takeover/install_command.h"
 
 /* All is borrowed. */
 struct sr_later_rows_options {
     struct sr_store *store;
+    /* It identifies the clusters whose backups are read, including a promoted one that the node has
+     * entered, but of which the store has no entry yet. */
     const struct sr_datadir *dir;
     const struct sr_config *config; /* only for its access to the targets */
-    uint64_t committed_index;       /* the store's later entries may be of another history */
-    const atomic_bool *stopping;    /* optional; the remaining targets then become losses */
+    /* The last index that is known to be committed. The old cluster may have replaced the store's
+     * later entries, so its backups after this index are read too. */
+    uint64_t committed_index;
+    /* Optional. It keeps a shutdown from waiting for slow targets, which then become losses. */
+    const atomic_bool *stopping;
 };
 
-/* A reason why rows may be missing, as in FailoverLoss. */
+/* A reason why rows may be missing, as in FailoverLoss. The operator consents to the text, so that
+ * stays the same while its cause does. The detail is the error or the remedy, and may vary. */
 struct sr_later_loss {
     char text[SR_ERR_TEXT_MAX];
     char detail[SR_ERR_TEXT_MAX];
 };
 
 struct sr_later_rows {
-    struct sr_control_changes changes; /* within SR_PROMOTION_ROWS_BYTES_MAX */
-    struct sr_inherited inherited;     /* the backups that those are from */
-    /* The revocation IDs u64 (node/net/tls_revoked.h) in the rows, even if those were too many. */
+    /* The rows to install. They must fit in one log entry, so they are limited to
+     * SR_PROMOTION_ROWS_BYTES_MAX. If there are more, this is empty, and there is a loss. A part of
+     * them could have a grant without the revocation that followed it. */
+    struct sr_control_changes changes;
+    /* The backups that those rows are from. The new cluster carries out no erasure while a target
+     * has later backups than these, because they could have a legal hold. The list is empty if the
+     * rows were too many. */
+    struct sr_inherited inherited;
+    /* The revocation IDs (node/net/tls_revoked.h) in the rows, each a u64. They are listed even if
+     * the rows were too many, because a revoked certificate must not promote the standbys. */
     struct sr_buf revoked;
     struct sr_buf revoked_names; /* likewise the revoked identities, each after its size u8 */
+    /* There is space for one loss for each target of each policy, one for too many policies, and
+     * one for too many rows, so none is omitted. */
     struct sr_later_loss losses[SR_PROMOTION_LOSSES_MAX];
     size_t loss_count;
 };
 
-/* Reads the targets in parallel, and writes nothing. One that fails becomes a loss. Any thread that
- * may block, for up to 30 seconds for each policy. Free @ret, also after an error. Fails only if
- * the store does. */
+/* Reads the targets in parallel, and writes nothing. A target that fails becomes a loss and not an
+ * error, because it may have been lost with the primary region. Any thread that may block, for up
+ * to 30 seconds for each policy. Free @ret, also after an error. Fails only if the standby's own
+ * policy, backup secret, or rows cannot be read. */
 int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_later_rows **ret,
                        struct sr_err *err);
-/* Then, for a flushed store without threads: adds the erased subjects. Fails as the store. */
+/* Adds the subjects and keys that the rows erase or purge to @later, the result of
+ * sr_later_rows_read. Those rows have only hashes, and apply needs the names. This can scan all
+ * keys, and @store must be flushed and have no running threads, so it is a separate step that only
+ * the second read takes. The names count toward the size limit, so this too can drop all rows and
+ * add a loss. Returns the errors of the store. */
 int sr_later_rows_find_erased(struct sr_later_rows *later, struct sr_store *store,
                               struct sr_err *err);
 void sr_later_rows_free(struct sr_later_rows *later); /* accepts NULL */

@@ -1,7 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The proposer of a promotion. It joins the round of another run if it can, so that two operators
- * do not outbid each other. The nodes check each step (acceptor.h).
+ * Plans a promotion, which makes the standbys of a region a new cluster after the voters are lost.
+ * The new cluster continues the log of the most advanced standby, the source.
+ *
+ * The standbys agree on the source and the new voters with single-decree Paxos (decision 0138).
+ * They are its acceptors, and this file is its proposer. It derives each step from a survey, which
+ * has the current statuses of the members, so any run can continue the work of another:
+ *
+ *   1. Find the latest cluster. A member's lineage lists the promotions that led to its cluster.
+ *   2. If the region has a leader, wait for the other voters, and finish.
+ *   3. Wait if the region may still elect one, and reject a promotion that is not safe.
+ *   4. Otherwise make the next call. Detach stores a proposal and freezes the logs, Decide accepts
+ *      it, and Promote restarts the source in the new cluster.
+ *
+ * The plan joins the round of another run if it can, so that two operators do not outbid each
+ * other. The nodes check the safety of each step themselves (acceptor.h). Repeating those checks
+ * here gives the operator a remedy before any standby is detached.
  */
 #include "node/failover/plan.h"
 
@@ -12,11 +26,15 @@
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster_command.h"
 
-/* Members report a lost leader for two election timeouts. */
+/* For how long after it first sees a cluster the run waits for an obstacle to disappear. Members
+ * still report a lost leader for two election timeouts, so a run that starts right after the
+ * disaster would otherwise be rejected. */
 #define LEADER_WAIT_MS 5000
-/* For an election that the region may be able to hold. Longer than the default rollback timeout. */
+/* How long to wait for an election that the region may be able to hold. It is longer than the
+ * default timeout of the rollback detection that a restarted member runs first. */
 #define ELECTION_WAIT_MS 15000
-/* For a member that responds, but cannot detach, as with a full disk. */
+/* How long to wait for a member that responds, but cannot detach, as with a full disk. The run then
+ * continues without it, if the others are enough. */
 #define DETACH_WAIT_MS 5000
 
 /* The latest cluster in a survey. */
@@ -27,7 +45,7 @@ struct view {
     size_t acceptor_count;            /* including the others */
     bool has_followers; /* members of the region are in a predecessor, and will follow or stop */
     bool has_leader;    /* in any region */
-    bool is_starting;   /* an acceptor does not know yet */
+    bool is_starting;   /* an acceptor has just started, and may yet find a leader */
 };
 
 struct plan {
@@ -47,6 +65,8 @@ static bool is_in(const char *region, const Strongroom__Membership *membership,
     return member != NULL && strcmp(member->region, region) == 0;
 }
 
+/* Epochs count the changes of a membership, and are comparable only within one cluster. An old
+ * cluster that keeps running can reach a higher one than its successor. */
 static bool is_newer(const sr_failover_status *a, const sr_failover_status *b)
 {
     return a->header->cluster_id == b->header->cluster_id
@@ -54,6 +74,9 @@ static bool is_newer(const sr_failover_status *a, const sr_failover_status *b)
                : sr_lineage_successor(a->lineage, b->header->cluster_id) != NULL;
 }
 
+/* Returns the status with the latest cluster and membership, or NULL if no member of @region
+ * responds. The search starts in the region, and only moves to the same cluster or a successor, so
+ * an unrelated cluster is never chosen. */
 static const sr_failover_status *find_newest(const char *region,
                                              const struct sr_failover_survey *survey)
 {
@@ -91,6 +114,8 @@ static struct view view_of(const char *region, const struct sr_failover_survey *
     return view;
 }
 
+/* The standbys of all regions are acceptors, so that two regions cannot both be promoted. Only
+ * those of the promoted region become voters. */
 static struct sr_statuses in_region(const struct view *view, const struct sr_statuses *statuses)
 {
     struct sr_statuses found = {0};
@@ -124,7 +149,9 @@ static struct sr_statuses without(const struct sr_statuses *all, const struct sr
     return found;
 }
 
-/* Returns the promotion that began the cluster of @status, unless that member has applied it. */
+/* Returns the promotion that began the cluster of @status, unless that member has applied it. The
+ * member's own lineage changes when it enters the cluster, and that of its membership when it
+ * applies the promotion's entry. */
 static const Strongroom__Promotion *pending_promotion(const sr_failover_status *status)
 {
     return sr_lineage_term(status->lineage) > sr_lineage_term(status->membership->lineage)
@@ -162,6 +189,9 @@ static Strongroom__Signature *sign(const struct plan *plan, struct sr_statement 
     return plan->run->sign(plan->run->arg, &statement, plan->arena);
 }
 
+/* Builds a call of @method. It carries the signed statuses, which prove to each node that a
+ * majority has completed the previous step. Their membership and lineage are not signed, and are
+ * omitted. The step's reason is for a run that times out at this call. */
 static struct sr_failover_step call(const struct plan *plan, enum sr_failover_method method,
                                     struct sr_statuses members, uint64_t round,
                                     const Strongroom__Promotion *decision)
@@ -182,19 +212,23 @@ static struct sr_failover_step call(const struct plan *plan, enum sr_failover_me
     request->round = round;
     request->allows_minority = plan->run->allows_minority;
     request->decision = decision == NULL ? NULL : copy(plan, decision, sizeof(*decision));
+    /* The signature of a decision stops the old cluster, so it is made only now that a majority has
+     * accepted it. The earlier calls carry the signature of a proposal. */
     if (decision != NULL && method == SR_FAILOVER_PROMOTE) {
         request->decision->signature =
             sign(plan, sr_statement_of_promotion(SR_STATEMENT_DECISION, decision));
     }
+    /* The nodes accept these overrides only with the signature of a second person. It covers the
+     * request, so it is made last. */
     if (plan->run->force || plan->run->allows_minority) {
         request->approval = sign(plan, sr_statement_of_approval(request));
     }
     return step;
 }
 
-/* While a leader is active, the logs advance until they are detached. A second proposal then
- * follows.
- */
+/* Builds and signs a proposal for @voters, with the source first. It names the exact position of
+ * the source. While a leader is active, the logs advance until they are detached, so that position
+ * can become outdated. A second proposal then follows. */
 static const Strongroom__Promotion *new_decision(const struct plan *plan,
                                                  const struct sr_statuses *voters)
 {
@@ -210,13 +244,16 @@ static const Strongroom__Promotion *new_decision(const struct plan *plan,
     }
     decision.voters = copy(plan, ids, sizeof(ids));
     sr_decision_set_source(&decision, source);
-    /* Different decisions of one run get different IDs. */
+    /* Different decisions of one run get different IDs. Setting the lowest bit excludes the ID
+     * 0. */
     struct sr_statement content = sr_statement_of_promotion(SR_STATEMENT_PROPOSAL, &decision);
     decision.cluster_id = (run->random ^ sr_get_u64(content.digest)) | 1;
     decision.region = copy(plan, run->region, strlen(run->region) + 1);
     decision.decided_by = copy(plan, run->actor, strlen(run->actor) + 1);
     decision.forced = run->force;
     decision.rehearsal = run->is_rehearsal;
+    /* This is the start of the run by a member's clock, and not by that of the operator's machine.
+     * A rehearsal records it, to show how long the failover took. */
     decision.started_ms = plan->view.newest->time_ms - plan->now_ms;
     decision.signature = sign(plan, sr_statement_of_promotion(SR_STATEMENT_PROPOSAL, &decision));
     return copy(plan, &decision, sizeof(decision));
@@ -224,6 +261,8 @@ static const Strongroom__Promotion *new_decision(const struct plan *plan,
 
 /* ---- Rounds ---- */
 
+/* Two majorities overlap, so they cannot decide on different promotions. With allows_minority, the
+ * operator has declared that the other standbys are gone, and one is enough. */
 static bool are_enough(const struct plan *plan, size_t count)
 {
     return count > (plan->run->allows_minority ? 0 : plan->view.acceptor_count / 2);
@@ -245,7 +284,10 @@ static const sr_failover_status *in_latest_round(const struct plan *plan)
     return latest;
 }
 
-/* A member that does not store a proposal in time is treated like one that does not respond. */
+/* Returns the acceptors that the round waits for. A member that does not store a proposal in time
+ * is treated like one that does not respond, if the others are enough. Otherwise one full disk
+ * would block the promotion. At least one of those must be in the region, or the new cluster would
+ * have no voter. */
 static struct sr_statuses participants(const struct plan *plan)
 {
     const struct view *view = &plan->view;
@@ -257,7 +299,8 @@ static struct sr_statuses participants(const struct plan *plan)
                : view->acceptors;
 }
 
-/* Returns the latest round, or the next if that has another proposal than @decision. */
+/* Returns the latest round, or the next if that has another proposal than @decision. A node stores
+ * only one proposal in each round. Round 0 means that none has begun. */
 static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *decision)
 {
     uint64_t round = in_latest_round(plan)->round;
@@ -270,7 +313,8 @@ static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *
     return round > 0 ? round : 1;
 }
 
-/* Returns the next call toward @decision. The last one goes to @executors. */
+/* Returns the next call toward @decision, which is NULL for a cancellation. The last call, which
+ * executes it, goes to @executors. */
 static struct sr_failover_step propose(const struct plan *plan, struct sr_statuses members,
                                        const Strongroom__Promotion *decision,
                                        struct sr_statuses executors)
@@ -282,16 +326,23 @@ static struct sr_failover_step propose(const struct plan *plan, struct sr_status
         return call(plan, decision != NULL ? SR_FAILOVER_PROMOTE : SR_FAILOVER_ATTACH, executors,
                     round, decision);
     }
+    /* A majority is not enough here. The nodes compare the source with the final position of every
+     * new voter, so all participants must have detached. */
     if (stored.count == members.count) {
         return call(plan, SR_FAILOVER_DECIDE, without(&members, &accepted), round, decision);
     }
     if (plan->run->progress.deadline_ms == 0) {
         plan->run->progress.deadline_ms = plan->now_ms + DETACH_WAIT_MS;
     }
+    /* Late members are called too, although the round no longer waits for them. One that stores the
+     * proposal becomes a participant again. */
     return call(plan, SR_FAILOVER_DETACH, without(&plan->view.acceptors, &stored), round, decision);
 }
 
-/* The nodes reject another operator's proposal if that certificate was revoked since. */
+/* Whether this run can continue the proposal of the @latest round, because that has the same
+ * voters, and a source that is still valid. The nodes reject another operator's proposal if that
+ * certificate was revoked since. So one that has reached no majority by the deadline is
+ * abandoned. */
 static bool can_join(const struct plan *plan, const sr_failover_status *latest,
                      const struct sr_statuses *voters)
 {
@@ -303,12 +354,14 @@ static bool can_join(const struct plan *plan, const sr_failover_status *latest,
            sr_decision_fits(proposal, voters) && (!is_late(plan) || are_enough(plan, stored.count));
 }
 
-/* If the source is lost, the others enter its cluster without it, which is then promoted in turn.
- * So a cluster never has two successors. */
+/* Returns the next call of a promotion. Only the source gets the Promote call, and the others
+ * follow when they learn of its cluster. If the source is lost, the others enter its cluster
+ * without it, which is then promoted in turn. So a cluster never has two successors. */
 static struct sr_failover_step promote(const struct plan *plan)
 {
     struct sr_statuses members = participants(plan);
     struct sr_statuses voters = in_region(&plan->view, &members);
+    /* A majority may have accepted this decision, so no other may be proposed. */
     const Strongroom__Promotion *decision = sr_latest_accepted(&members);
     if (decision == NULL) {
         const sr_failover_status *latest = in_latest_round(plan);
@@ -328,7 +381,11 @@ static struct sr_failover_step cancel(const struct plan *plan)
 {
     const struct view *view = &plan->view;
     struct sr_statuses members = detached(&view->acceptors);
+    /* Once a promotion is accepted, a standby that does not respond may have started its cluster.
+     * Only all standbys together can rule that out. */
     bool needs_all = sr_latest_accepted(&view->acceptors) != NULL && !plan->run->allows_minority;
+    /* Members of a new cluster are not detached either. Reporting success then would suggest that
+     * the old cluster continues. */
     if (members.count == 0) {
         return view->has_followers || pending_promotion(view->newest) != NULL
                    ? step_of(SR_FAILOVER_REJECT,
@@ -360,6 +417,8 @@ static struct sr_failover_step finish(const struct plan *plan, const struct sr_s
                                       const sr_failover_status *leader)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(leader->lineage);
+    /* A rerun after a finished promotion succeeds. If no promotion has made this region the
+     * primary, success would report a failover that never happened. */
     if (promotion == NULL || strcmp(promotion->region, plan->view.region) != 0) {
         return step_of(SR_FAILOVER_REJECT, "this region is the primary, and has a leader");
     }
@@ -367,7 +426,9 @@ static struct sr_failover_step finish(const struct plan *plan, const struct sr_s
         return step_of(SR_FAILOVER_WAIT, "a majority of the new voters has not caught up");
     }
     if (detached(voters).count > 0) {
-        return cancel(plan); /* a run that found no leader has begun another promotion */
+        /* A run that found no leader has begun another promotion just before the election. A
+         * detached voter would never catch up, so that promotion is canceled. */
+        return cancel(plan);
     }
     if (plan->view.has_followers || leader->voters_ready < voters->count) {
         return step_of(SR_FAILOVER_WAIT, "the new cluster serves, and clients can move to it, but "
@@ -388,6 +449,8 @@ static const char *reason_to_wait(const struct plan *plan)
     bool has_source = last != NULL && sr_statuses_find(&view->acceptors, last->voters[0]) != NULL;
     uint64_t cluster_id = decided != NULL ? decided->cluster_id : view->newest->header->cluster_id;
     bool is_own = plan->run->progress.promoted_id == cluster_id;
+    /* --new-source must not replace a cluster that this run has just started. Its source does not
+     * respond while it restarts, and the run would keep promoting. */
     bool gives_up = plan->run->replaces_source && !is_own &&
                     plan->waited_ms >= (has_source ? ELECTION_WAIT_MS : LEADER_WAIT_MS);
     if (last != NULL && !has_source && !gives_up) {
@@ -399,15 +462,20 @@ static const char *reason_to_wait(const struct plan *plan)
         return "the new cluster has not elected a leader: start its voters, or if they are lost, "
                "use --new-source";
     }
+    /* A region with voters can elect a leader by itself, which loses no write. A cluster that this
+     * run has started gets unlimited time for that, or the run would promote it again. */
     bool may_elect = is_own || (plan->waited_ms < ELECTION_WAIT_MS &&
                                 sr_region_has_voters(view->newest->membership, view->region));
+    /* Members that are still in a predecessor are about to enter this cluster, and may complete its
+     * quorum. */
     return view->has_followers || (last == NULL && may_elect)
                ? "the region has not elected a leader"
                : NULL;
 }
 
-/* Counts the acceptors to which the responding ones are a majority. Each uses its own membership.
- */
+/* Counts the acceptors to which the responding ones are a majority. Each uses its own membership,
+ * which may be outdated. If too few agree, the run would detach some standbys, and then time out
+ * because the others reject it. */
 static size_t count_agreeing(const struct sr_statuses *acceptors)
 {
     size_t count = 0;
@@ -425,7 +493,7 @@ static size_t count_agreeing(const struct sr_statuses *acceptors)
     return count;
 }
 
-/* Returns why the nodes would reject a promotion, or NULL. */
+/* Returns why the run must not proceed, or NULL. Most of the reasons are rules of the nodes. */
 static const char *reason_to_reject(const struct plan *plan)
 {
     const struct view *view = &plan->view;
@@ -437,6 +505,9 @@ static const char *reason_to_reject(const struct plan *plan)
                "--force and a second certificate to stop it and lose its latest writes";
     }
     const Strongroom__Promotion *decided = sr_latest_accepted(&view->acceptors);
+    /* An accepted decision can only be repeated. Finishing one of the other kind would let an
+     * exercise stop the real cluster, or leave a real failover with a cluster that stops no
+     * other. */
     if (decided != NULL && (decided->rehearsal != 0) != plan->run->is_rehearsal) {
         return decided->rehearsal
                    ? "a rehearsal is already decided: finish it with --rehearsal, or use --cancel"
@@ -449,6 +520,8 @@ static const char *reason_to_reject(const struct plan *plan)
                    : "some standbys missed a change of the membership: if no member that is down "
                      "can have been promoted, use --i-know-they-are-gone";
     }
+    /* In a region with voters, the operator has probably reached a surviving voter by mistake, and
+     * must not be advised to promote that one alone. */
     return sr_region_has_voters(view->newest->membership, view->region)
                ? "this region has the voters, but no majority: to fail over to another region, "
                  "name it with --region"
@@ -457,7 +530,8 @@ static const char *reason_to_reject(const struct plan *plan)
 }
 
 /* Returns a region whose standby has entries that a new decision for @voters would lose, or NULL.
- * While a leader is active, the logs differ by what is in transit. */
+ * While a leader is active, the logs differ by what is in transit. So there is no check then, nor
+ * once a promotion has begun. */
 static const char *find_region_ahead(const struct view *view, const struct sr_statuses *voters)
 {
     if (view->has_leader || detached(&view->acceptors).count > 0) {
@@ -474,10 +548,34 @@ static const char *find_region_ahead(const struct view *view, const struct sr_st
                : NULL;
 }
 
+/* Whether a majority of the region's standbys is missing from @voters. A change of access, such as
+ * a revocation, is *witnessed* once a majority in each region has it, and must then survive a
+ * failover (decision 0204). With a majority missing, all of @voters may lack one. The standbys of
+ * other regions can still make them a majority of the acceptors. */
+static bool may_lack_witnessed(const struct view *view, const struct sr_statuses *voters)
+{
+    const Strongroom__Membership *membership = view->newest->membership;
+    size_t count = 0;
+    size_t missing = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        /* As for witnesses, a slot that no node has used does not count. */
+        if (member->standby && member->feature_level > 0 &&
+            strcmp(member->region, view->region) == 0) {
+            count++;
+            missing += sr_statuses_find(voters, member->id) == NULL;
+        }
+    }
+    return 2 * missing > count;
+}
+
 /* Begins or continues a decision, unless the operator has to choose first. */
 static struct sr_failover_step decide(const struct plan *plan, const struct sr_statuses *voters)
 {
     const struct sr_failover_run *run = plan->run;
+    /* A standby cannot distinguish a lost region from a lost link, but a running cluster keeps
+     * storing heartbeats at its backup targets. A rehearsal stops no cluster, so it ignores
+     * them. */
     const sr_failover_status *reporter = sr_find_recent_heartbeat(&plan->view.acceptors);
     if (reporter != NULL && !run->force && !run->is_rehearsal) {
         struct sr_failover_step step = step_of(
@@ -486,12 +584,25 @@ static struct sr_failover_step decide(const struct plan *plan, const struct sr_s
         step.referent = reporter->heartbeat;
         return step;
     }
+    /* Such a standby reports no leader even if the primary region is healthy, and rejects a
+     * promotion without an approval. The wait is limited, so that one that keeps restarting cannot
+     * block the others. */
     if (plan->view.is_starting && !run->force && plan->waited_ms < ELECTION_WAIT_MS) {
         return step_of(SR_FAILOVER_WAIT, "a standby has just started, and may yet find a leader");
     }
     struct sr_failover_step step = step_of(
         SR_FAILOVER_REJECT, "another region has later log entries, so choose one with --region");
+    /* An operator who has named the region has already made that choice. */
     step.referent = run->is_region_implied ? find_region_ahead(&plan->view, voters) : NULL;
+    /* Naming the region accepts the loss of later writes, but not of a witnessed change. A majority
+     * of all standbys includes a majority of some region, so one of them has every such change. If
+     * none is ahead, the source has them too. */
+    if (!run->is_region_implied && !run->allows_minority &&
+        may_lack_witnessed(&plan->view, voters)) {
+        step.reason = "this region may lack a witnessed change of access: start its other "
+                      "standbys, or promote the region that has later log entries";
+        step.referent = find_region_ahead(&plan->view, voters);
+    }
     return step.referent != NULL ? step : promote(plan);
 }
 
@@ -501,10 +612,13 @@ struct sr_failover_step sr_failover_plan(struct sr_failover_run *run,
 {
     struct plan plan = {run, view_of(run->region, survey), survey->now_ms, 0, arena};
     struct sr_statuses voters = in_region(&plan.view, &plan.view.acceptors);
+    /* The members may all be restarting into a new cluster, so this is no rejection. The caller's
+     * timeout ends this wait, like the others that have no limit here. */
     if (plan.view.newest == NULL || voters.count == 0) {
         return step_of(SR_FAILOVER_WAIT, "no standby of the region responds");
     }
     uint64_t term = sr_lineage_term(plan.view.newest->lineage);
+    /* A promotion has created a new cluster, which gets the full time for each wait. */
     if (term > run->progress.term) {
         run->progress.term = term;
         run->progress.since_ms = survey->now_ms;
@@ -521,7 +635,9 @@ struct sr_failover_step sr_failover_plan(struct sr_failover_run *run,
     }
     reason = reason_to_reject(&plan);
     if (reason != NULL) {
-        /* Members restart when they follow a source. */
+        /* Members restart when they enter a new cluster, and do not respond meanwhile. So the
+         * obstacle is not final if this run has caused restarts, or if an earlier survey has shown
+         * a later cluster than this one does. */
         bool waits = plan.waited_ms < LEADER_WAIT_MS || term < run->progress.term ||
                      (run->progress.has_restarted && !plan.view.has_leader);
         return step_of(waits ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT, reason);

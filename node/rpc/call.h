@@ -18,11 +18,9 @@
 
 struct sr_call;
 
-/* The method of a plain HTTP transfer of a blob. Its request is empty. */
-#define SR_HTTP_BLOB_METHOD "/strongroom.v1.Blob/Http"
-
-/* Such a transfer. An upload ends with sr_call_reply and a PutResponse. A download sends its bytes
- * with sr_call_send, and ends with sr_call_end. */
+/* A plain HTTP transfer of a blob, whose method is SR_METHOD_BLOB_HTTP. An upload ends with
+ * sr_call_reply and a PutResponse. A download sends its bytes with sr_call_send, and ends with
+ * sr_call_end. */
 struct sr_http {
     bool is_upload;
     struct sr_buf key;

@@ -61,10 +61,10 @@ struct rpc_call {
     struct sr_buf token;    /* NUL-terminated; wiped after use */
     bool has_token;         /* the metadata token takes precedence over authorization */
 
-    bool is_web;                          /* not gRPC (web.c) */
-    const struct sr_gateway_method *json; /* the gateway method; NULL for a page */
-    struct sr_json_scan scan;             /* the partial JSON value of a streaming request */
-    struct rpc_download *download;        /* a large response that is converted incrementally */
+    bool is_web;                   /* not gRPC (web.c) */
+    const struct sr_method *json;  /* the gateway method; NULL for a page */
+    struct sr_json_scan scan;      /* the partial JSON value of a streaming request */
+    struct rpc_download *download; /* a large response that is converted incrementally */
 
     /* The request. */
     uint8_t prefix[GRPC_PREFIX_BYTES];

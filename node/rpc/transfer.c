@@ -210,7 +210,8 @@ const char *rpc_transfer_begin(struct rpc_call *call)
     const char *at = call->call.path + strlen(RPC_TRANSFER_PATH);
     *http = (struct sr_http){
         .is_upload = call->method == RPC_PUT, .receive = receive, .describe = describe};
-    call->call.path = SR_HTTP_BLOB_METHOD; /* the key must not reach metrics or logs */
+    /* The HTTP path contains the key, which must not reach metrics or logs. */
+    call->call.path = sr_method(SR_METHOD_BLOB_HTTP)->path;
     for (; *at != 0 && *at != '?'; at += *at == '%' ? 3 : 1) {
         uint8_t byte = (uint8_t)*at;
         if (*at == '%' && (at[1] == 0 || !sr_hex_parse(at + 1, 1, &byte))) {

@@ -426,7 +426,7 @@ bool rpc_web_begin(struct rpc_call *call)
         respond_with_page(call);
         return true;
     }
-    call->json = sr_gateway_find(sr_bytes_of(path));
+    call->json = sr_gateway_find(path);
     call->call.is_json = true;
     if (call->has_origin) { /* any website could use the browser's certificate, or a local proxy */
         respond_text(call, "403", "requests from web pages are not allowed\n");

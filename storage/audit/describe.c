@@ -34,10 +34,7 @@ void sr_audit_description_close(struct sr_audit_description *description)
 
 const char *sr_audit_outcome(enum sr_api_error error)
 {
-#define X(name, code, text) #name,
-    static const char *const names[] = {SR_API_ERRORS(X)};
-#undef X
-    return error == SR_API_NONE ? "ok" : names[error];
+    return error == SR_API_NONE ? "ok" : sr_api_error_name(error);
 }
 
 void sr_audit_detail(struct sr_audit_description *description, const char *name, const char *format,
@@ -154,22 +151,6 @@ static bool is_oneof_set(const ProtobufCMessage *message, const ProtobufCFieldDe
            *(const uint32_t *)member(message, field->quantifier_offset) == field->id;
 }
 
-/* Adds a key and range_end pair, which permissions use in the same way as a Range. */
-static void add_range(struct sr_buf *keys, const ProtobufCMessage *message)
-{
-    const ProtobufCFieldDescriptor *key =
-        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "key");
-    const ProtobufCFieldDescriptor *end =
-        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "range_end");
-    if (key != NULL && end != NULL && key->type == PROTOBUF_C_TYPE_BYTES &&
-        end->type == PROTOBUF_C_TYPE_BYTES) {
-        const ProtobufCBinaryData *from = member(message, key->offset);
-        const ProtobufCBinaryData *to = member(message, end->offset);
-        sr_audit_keys_add(keys, SR_AUDIT_ABOUT, (struct sr_bytes){from->data, from->len},
-                          (struct sr_bytes){to->data, to->len});
-    }
-}
-
 void sr_audit_describe(struct sr_audit_description *description, const ProtobufCMessage *request)
 {
     if (request->descriptor == &etcdserverpb__range_request__descriptor) {
@@ -209,7 +190,7 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(purge->key),
                           (struct sr_bytes){0});
     }
-    add_range(&description->keys, request);
+    (void)sr_audit_keys_of_fields(&description->keys, request);
     for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &request->descriptor->fields[i];
         const void *values = member(request, field->offset);

@@ -9,9 +9,9 @@
 
 #include "proto/blob.pb-c.h"
 #include "proto/command.pb-c.h"
-#include "proto/history.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "proto/methods.h"
 
 static const struct sr_bytes single_key = {0};
 static const struct sr_bytes no_end = {(const uint8_t *)"", 1};
@@ -58,11 +58,21 @@ static void add_branch(struct sr_buf *keys, Etcdserverpb__RequestOp *const *ops,
                        struct sr_reader *path)
 {
     for (size_t i = 0; i < count; i++) {
-        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+        switch (ops[i]->request_case) {
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+            (void)sr_audit_keys_of(keys, &ops[i]->request_range->base);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+            (void)sr_audit_keys_of(keys, &ops[i]->request_put->base);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+            (void)sr_audit_keys_of(keys, &ops[i]->request_delete_range->base);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
             sr_audit_keys_of_txn(keys, ops[i]->request_txn, path);
-        } else if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET) {
-            (void)sr_audit_keys_of(keys,
-                                   (const ProtobufCMessage *)ops[i]->request_range); /* a union */
+            break;
+        default:
+            break;
         }
     }
 }
@@ -104,10 +114,6 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
         const Etcdserverpb__RangeRequest *range = (const void *)request;
         sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(range->key),
                           sr_bytes_from(range->range_end));
-    } else if (request->descriptor == &strongroom__v1__history_request__descriptor) {
-        const Strongroom__V1__HistoryRequest *range = (const void *)request;
-        sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(range->key),
-                          sr_bytes_from(range->range_end));
     } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
         const Etcdserverpb__DeleteRangeRequest *range = (const void *)request;
         add_write(keys, SR_AUDIT_DELETE, range->prev_kv, sr_bytes_from(range->key),
@@ -118,6 +124,46 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
         return false;
     }
     return true;
+}
+
+/* Returns the field @name of @message, or NULL unless that is a single value of the type bytes. */
+static const ProtobufCBinaryData *bytes_field(const ProtobufCMessage *message, const char *name)
+{
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
+    if (field == NULL || field->type != PROTOBUF_C_TYPE_BYTES ||
+        field->label == PROTOBUF_C_LABEL_REPEATED ||
+        (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+        return NULL;
+    }
+    return (const void *)((const char *)message + field->offset);
+}
+
+static bool is_audited_by_keys(const ProtobufCMessage *request)
+{
+    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
+        if (sr_methods[i].request == request->descriptor &&
+            sr_methods[i].audit == SR_AUDITED_BY_KEYS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sr_audit_keys_of_fields(struct sr_buf *keys, const ProtobufCMessage *request)
+{
+    const ProtobufCBinaryData *key = bytes_field(request, "key");
+    if (key == NULL) {
+        return false;
+    }
+    const ProtobufCBinaryData *end = bytes_field(request, "range_end");
+    bool reads = is_audited_by_keys(request);
+    /* Elsewhere, a field `key` alone need not name a record, and could be a secret. */
+    if (reads || end != NULL) {
+        sr_audit_keys_add(keys, reads ? SR_AUDIT_READ : SR_AUDIT_ABOUT, sr_bytes_from(*key),
+                          end != NULL ? sr_bytes_from(*end) : single_key);
+    }
+    return reads;
 }
 
 bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret)

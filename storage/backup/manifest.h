@@ -69,6 +69,14 @@ bool sr_object_parse(const char *name, struct sr_object_parts *ret);
 
 /* ---- One manifest ---- */
 
+/* The memory of the field retired_keys in a message that is being written (signers.h). It points
+ * into itself, so it must not be copied. */
+struct sr_retired_keys {
+    Strongroom__RetiredKey *list[SR_BACKUP_RETIRED_KEYS_MAX]; /* oldest first */
+    size_t count;
+    Strongroom__RetiredKey entries[SR_BACKUP_RETIRED_KEYS_MAX];
+};
+
 /* A manifest that is being written. */
 struct sr_manifest_builder {
     Strongroom__Manifest manifest;
@@ -78,8 +86,7 @@ struct sr_manifest_builder {
     ProtobufCBinaryData recovery_ids[SR_RECOVERY_KEYS_MAX];
     struct sr_archive_info info;
     ProtobufCBinaryData *groups; /* freed by sr_manifest_builder_close */
-    Strongroom__RetiredKey previous_keys[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
-    Strongroom__RetiredKey *previous_key_list[SR_BACKUP_RETIRED_KEYS_MAX];
+    struct sr_retired_keys retired_keys;
 };
 /* Fills in the fields that come from the archive: format, kind, IDs, revisions, hashes, size,
  * digests, object name, and the key IDs of @keyring. @digests and @keyring are borrowed until

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes the cluster's previous signing keys into a manifest, and searches them for a key.
+ * Lists the cluster's previous signing keys for a signed object, and searches them for a key.
  */
 #include "storage/backup/signers.h"
 
@@ -10,12 +10,19 @@
 #include "proto/limits.h"
 #include "storage/encryption/rotation_chain.h"
 
-/* Walks backward from the signer, and stops at the first invalid signature. */
-bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])
+struct sr_signers sr_signers_of(const struct sr_manifest *manifest)
 {
-    const uint8_t *next = manifest->public_key;
-    for (size_t i = manifest->body->n_retired_keys; i > 0; i--) {
-        const Strongroom__RetiredKey *previous = manifest->body->retired_keys[i - 1];
+    return (struct sr_signers){.signer = manifest->public_key,
+                               .retired = manifest->body->retired_keys,
+                               .retired_count = manifest->body->n_retired_keys};
+}
+
+/* Walks backward from the signer, and stops at the first invalid signature. */
+bool sr_signers_include(struct sr_signers signers, const uint8_t key[SR_SIGNING_BYTES])
+{
+    const uint8_t *next = signers.signer;
+    for (size_t i = signers.retired_count; i > 0; i--) {
+        const Strongroom__RetiredKey *previous = signers.retired[i - 1];
         if (!sr_rotation_chain_verify(previous->public_key.data, previous->signature.data, next)) {
             return false;
         }
@@ -39,24 +46,31 @@ static size_t count_before(const Strongroom__BackupCatalog *catalog,
     return count;
 }
 
+void sr_signers_list_retired(const Strongroom__BackupCatalog *catalog,
+                             const uint8_t signer[SR_SIGNING_BYTES], size_t count_max,
+                             struct sr_retired_keys *ret)
+{
+    sr_check(catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX);
+    size_t before = count_before(catalog, signer);
+    ret->count = 0;
+    for (size_t i = before > count_max ? before - count_max : 0; i < before; i++) {
+        Strongroom__RetiredKey *entry = &ret->entries[ret->count];
+        strongroom__retired_key__init(entry);
+        entry->public_key = catalog->retired_keys[i]->public_key;
+        entry->signature = catalog->retired_keys[i]->signature;
+        ret->list[ret->count++] = entry;
+    }
+}
+
 void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__BackupCatalog *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES])
 {
     Strongroom__Manifest *manifest = &builder->manifest;
     size_t max = manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_RETIRED_KEYS_MAX
                                                    : SR_INCREMENTAL_RETIRED_KEYS_MAX;
-    size_t before = count_before(catalog, signer);
-    size_t first = before > max ? before - max : 0;
-    sr_check(catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX);
-    for (size_t i = first; i < before; i++) {
-        Strongroom__RetiredKey *previous = &builder->previous_keys[i - first];
-        strongroom__retired_key__init(previous);
-        previous->public_key = catalog->retired_keys[i]->public_key;
-        previous->signature = catalog->retired_keys[i]->signature;
-        builder->previous_key_list[i - first] = previous;
-    }
-    manifest->n_retired_keys = before - first;
-    manifest->retired_keys = builder->previous_key_list;
+    sr_signers_list_retired(catalog, signer, max, &builder->retired_keys);
+    manifest->retired_keys = builder->retired_keys.list;
+    manifest->n_retired_keys = builder->retired_keys.count;
     for (size_t i = 0;
          manifest->kind == SR_ARCHIVE_FULL && manifest->n_retired_keys > 0 && i < catalog->n_chain;
          i++) {

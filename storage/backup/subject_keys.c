@@ -127,22 +127,21 @@ static int sign(const char *name, const struct sr_buf *wrapped, struct sr_bytes 
                 const struct sr_backup_secret *secret, const Strongroom__BackupCatalog *catalog,
                 struct sr_buf *file, struct sr_err *err)
 {
-    struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
+    struct sr_retired_keys retired = {0};
     Strongroom__SubjectKeys body = STRONGROOM__SUBJECT_KEYS__INIT;
     uint8_t digest[SR_SHA256_BYTES];
     char object[SR_TARGET_NAME_MAX];
     SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     size_t ciphertext_size = file->size;
     SR_TRY(sr_sha256(sr_buf_bytes(file), digest, err));
-    signers.manifest.kind = SR_ARCHIVE_FULL;
-    sr_signers_fill(&signers, catalog, secret->public_key);
+    sr_signers_list_retired(catalog, secret->public_key, SR_BACKUP_RETIRED_KEYS_MAX, &retired);
     (void)snprintf(object, sizeof(object), "%s", name);
     body.object = object;
     body.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     body.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
     body.pages = sr_binary_from(pages);
-    body.retired_keys = signers.manifest.retired_keys;
-    body.n_retired_keys = signers.manifest.n_retired_keys;
+    body.retired_keys = retired.list;
+    body.n_retired_keys = retired.count;
     sr_message_append(&payload, &body.base);
     int status = sr_signed_pack(LABEL, secret->signing_seed, sr_buf_bytes(&payload), file, err);
     sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
@@ -181,11 +180,9 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
 static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
                        const char *fingerprint)
 {
-    Strongroom__Manifest chain = {.retired_keys = body->retired_keys,
-                                  .n_retired_keys = body->n_retired_keys};
-    struct sr_manifest signers = {.body = &chain};
+    struct sr_signers signers = {
+        .signer = signer, .retired = body->retired_keys, .retired_count = body->n_retired_keys};
     const uint8_t *known = NULL;
-    memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
     for (size_t i = 0; i < body->n_retired_keys; i++) {
         const Strongroom__RetiredKey *previous = body->retired_keys[i];
         if (i == SR_BACKUP_RETIRED_KEYS_MAX || previous->public_key.len != SR_SIGNING_BYTES ||
@@ -197,7 +194,7 @@ static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer
                     : known;
     }
     return sr_fingerprint_matches(fingerprint, signer) ||
-           (known != NULL && sr_signers_include(&signers, known));
+           (known != NULL && sr_signers_include(signers, known));
 }
 
 static int check_body(const Strongroom__SubjectKeys *body, const char *name,
@@ -338,6 +335,22 @@ int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_n
     return sr_target_put_bytes(target, name->text, file.data, file.size, &options, err);
 }
 
+/* An oversized object is corrupt. As an error of the target, a forged head would end a restore's
+ * search before the genuine one. A target also returns SR_LIMIT when it lacks resources, and keys
+ * must not count as lost for that, so the size is confirmed. */
+static int download(struct sr_target *target, const char *name, struct sr_buf *ret,
+                    struct sr_err *err)
+{
+    int status = sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err);
+    struct sr_target_object object;
+    if (status == SR_LIMIT && sr_target_head(target, name, &object, &(struct sr_err){0}) == SR_OK &&
+        object.size > OBJECT_BYTES_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "%s: larger than %zu bytes", name,
+                          (size_t)OBJECT_BYTES_MAX);
+    }
+    return status;
+}
+
 int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
                   const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
 {
@@ -349,7 +362,7 @@ int sr_subject_keys_get(struct sr_target *target, const char *name, const char *
                         struct sr_key_pages *ret_pages, struct sr_err *err)
 {
     sr_buf_wipe(ret);
-    SR_TRY(sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err));
+    SR_TRY(download(target, name, ret, err));
     ret->capacity = ret->size;
     int status = sr_object_open(name, fingerprint, keyring, ret, ret_pages, err);
     if (status != SR_OK) {

@@ -26,7 +26,7 @@
 #include "storage/backup/manifest.h"
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_pages.h"
-#include "storage/state/erasure/erasure.h"
+#include "storage/state/subject/erasure.h"
 #include "storage/target/target.h"
 
 struct sr_subject_keys_name {

@@ -77,13 +77,12 @@ static const struct algorithm {
 } algorithms[] = {
     {SR_ALGORITHMS_NODE, "SHA-256", "hashing the state", try_digest},
     {SR_ALGORITHMS_NODE, "AES-256-GCM", "encrypting records", try_cipher},
-    {SR_ALGORITHMS_NODE, "AES-256-CBC", "encrypting key names", try_cipher},
     {SR_ALGORITHMS_NODE, "AES-256-ECB", "encrypting key names", try_cipher},
     {SR_ALGORITHMS_NODE, "HMAC", "tokens", try_mac},
     {SR_ALGORITHMS_NODE, "HKDF", "deriving keys", try_hkdf},
     {SR_ALGORITHMS_NODE, "Ed25519", "signing the audit log and backups", try_ed25519},
     {SR_ALGORITHMS_BACKUP, "X25519", "encrypting backups", try_x25519},
-    {SR_ALGORITHMS_S3, "MD5", "the checksums of S3", try_digest},
+    {SR_ALGORITHMS_MD5, "MD5", "the checksums of S3", try_digest},
 };
 
 int sr_algorithms_check(enum sr_algorithm_use use, struct sr_err *err)

@@ -7,7 +7,7 @@
 
 #include "base/err.h"
 
-enum sr_algorithm_use { SR_ALGORITHMS_NODE, SR_ALGORITHMS_BACKUP, SR_ALGORITHMS_S3 };
+enum sr_algorithm_use { SR_ALGORITHMS_NODE, SR_ALGORITHMS_BACKUP, SR_ALGORITHMS_MD5 };
 
 /* Runs each algorithm of @use once. SR_CRYPTO: @err names the first that failed. Any thread. */
 int sr_algorithms_check(enum sr_algorithm_use use, struct sr_err *err);

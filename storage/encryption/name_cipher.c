@@ -2,17 +2,20 @@
  *
  * Splits names into blocks, and compares encrypted names. LMDB calls the comparator some twenty
  * times for each lookup, so it decrypts two blocks and nothing more.
+ *
+ * OpenSSL computes AES, but this file chains the blocks (CBC). OpenSSL's own CBC mode would need
+ * its context initialized again for each name, which costs more than encrypting a typical name.
  */
 #include "storage/encryption/name_cipher.h"
 
-#include <stdatomic.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/secret.h"
+#include "storage/encryption/block_cipher.h"
 #include "storage/encryption/evp.h"
-#include "storage/encryption/name_cipher_impl.h"
 
 #define DATA_BYTES   15 /* bytes of the name in each block */
 #define MARKER_MORE  16
@@ -22,36 +25,60 @@
 _Static_assert(SR_SHORT_NAME_BYTES_MAX == SR_LINK_BYTES / SR_NAME_BLOCK_BYTES * DATA_BYTES,
                "the first part holds a short name");
 
+struct secrets {
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t iv[SR_NAME_BLOCK_BYTES];
+};
+
+struct sr_name_cipher {
+    struct secrets *secrets;              /* in secret memory */
+    struct sr_block_cipher *aes;          /* borrows the key */
+    uint8_t grouped[SR_NAME_BLOCK_BYTES]; /* the first block of every group, encrypted */
+};
+
+/* Returns the block with which CBC combines the block at offset @at of @encrypted. */
+static const uint8_t *block_before(const struct sr_name_cipher *cipher, const uint8_t *encrypted,
+                                   size_t at)
+{
+    return at == 0 ? cipher->secrets->iv : encrypted + at - SR_NAME_BLOCK_BYTES;
+}
+
+static void xor_block(uint8_t *restrict block, const uint8_t *restrict other)
+{
+    for (size_t i = 0; i < SR_NAME_BLOCK_BYTES; i++) {
+        block[i] ^= other[i];
+    }
+}
+
 static void encrypt_blocks(const struct sr_name_cipher *cipher, uint8_t *data, size_t size)
 {
-    if (cipher->native) {
-        sr_name_cipher_native_encrypt(cipher, data, size / SR_NAME_BLOCK_BYTES);
-    } else {
-        sr_name_cipher_evp_encrypt(cipher, data, size / SR_NAME_BLOCK_BYTES);
+    for (size_t at = 0; at < size; at += SR_NAME_BLOCK_BYTES) {
+        xor_block(data + at, block_before(cipher, data, at));
+        sr_block_cipher_encrypt(cipher->aes, data + at, SR_NAME_BLOCK_BYTES);
+    }
+}
+
+static void decrypt_blocks(const struct sr_name_cipher *cipher, struct sr_bytes encrypted,
+                           uint8_t *ret_plain)
+{
+    memcpy(ret_plain, encrypted.data, encrypted.size);
+    sr_block_cipher_decrypt(cipher->aes, ret_plain, encrypted.size);
+    for (size_t at = 0; at < encrypted.size; at += SR_NAME_BLOCK_BYTES) {
+        xor_block(ret_plain + at, block_before(cipher, encrypted.data, at));
     }
 }
 
 struct sr_name_cipher *sr_name_cipher_from_key(const uint8_t key[SR_KEY_BYTES],
-                                               const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native)
+                                               const uint8_t iv[SR_NAME_BLOCK_BYTES])
 {
-    struct sr_name_cipher *cipher = sr_secret_alloc(sizeof(*cipher));
-    cipher->native = native;
-    memcpy(cipher->iv, iv, SR_NAME_BLOCK_BYTES);
-    if (native) {
-        sr_name_cipher_native_init(cipher, key);
-    } else {
-        cipher->evp = sr_name_cipher_evp_new(key);
-    }
+    struct sr_name_cipher *cipher = sr_zalloc(sizeof(*cipher));
+    cipher->secrets = sr_secret_alloc(sizeof(*cipher->secrets));
+    memcpy(cipher->secrets->key, key, SR_KEY_BYTES);
+    memcpy(cipher->secrets->iv, iv, SR_NAME_BLOCK_BYTES);
+    cipher->aes = sr_block_cipher_new(cipher->secrets->key);
     memset(cipher->grouped, GROUP_FILL, sizeof(cipher->grouped));
     encrypt_blocks(cipher, cipher->grouped, sizeof(cipher->grouped));
     return cipher;
-}
-
-static atomic_bool is_openssl_only;
-
-void sr_name_cipher_use_only_openssl(void)
-{
-    atomic_store(&is_openssl_only, true);
 }
 
 int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
@@ -66,8 +93,7 @@ int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
                              err));
     SR_TRY(sr_keyring_derive(keyring, data_key_id, "strongroom names iv", (const uint8_t *)"", 0,
                              iv, err));
-    *ret = sr_name_cipher_from_key(
-        key, iv, !atomic_load(&is_openssl_only) && sr_name_cipher_native_supported());
+    *ret = sr_name_cipher_from_key(key, iv);
     return SR_OK;
 }
 
@@ -76,8 +102,9 @@ void sr_name_cipher_free(struct sr_name_cipher *cipher)
     if (cipher == NULL) {
         return;
     }
-    sr_name_cipher_evp_free(cipher->evp);
-    sr_secret_free(cipher, sizeof(*cipher));
+    sr_block_cipher_free(cipher->aes);
+    sr_secret_free(cipher->secrets, sizeof(*cipher->secrets));
+    sr_free(cipher);
 }
 
 /* Computes the plaintext prefix of the group of @link. @ret may be @link. */
@@ -167,12 +194,7 @@ static bool decrypt_part(const struct sr_name_cipher *cipher, const uint8_t *bef
     uint8_t plain[SR_ENCRYPTED_NAME_BYTES_MAX];
     uint8_t group[SR_GROUP_BYTES];
 
-    memcpy(plain, part.data, part.size);
-    if (cipher->native) {
-        sr_name_cipher_native_decrypt(cipher, plain, part.size / SR_NAME_BLOCK_BYTES);
-    } else {
-        sr_name_cipher_evp_decrypt(cipher, plain, part.size / SR_NAME_BLOCK_BYTES);
-    }
+    decrypt_blocks(cipher, part, plain);
     if (before != NULL) {
         begin_group(before, group);
         if (part.size <= sizeof(group) || memcmp(plain, group, sizeof(group)) != 0) {
@@ -223,11 +245,9 @@ static int compare_blocks(const struct sr_name_cipher *cipher, const uint8_t *a,
                           const uint8_t *before)
 {
     uint8_t plain[2 * SR_NAME_BLOCK_BYTES];
-    if (cipher->native) {
-        sr_name_cipher_native_pair(cipher, a, b, plain);
-    } else {
-        sr_name_cipher_evp_pair(cipher, a, b, plain);
-    }
+    __builtin_memcpy(plain, a, SR_NAME_BLOCK_BYTES);
+    __builtin_memcpy(plain + SR_NAME_BLOCK_BYTES, b, SR_NAME_BLOCK_BYTES);
+    sr_block_cipher_decrypt(cipher->aes, plain, sizeof(plain));
     uint64_t chain = sr_get_u64(before);
     int order =
         compare_u64(sr_get_u64(plain) ^ chain, sr_get_u64(plain + SR_NAME_BLOCK_BYTES) ^ chain);
@@ -266,8 +286,7 @@ int sr_name_compare(const struct sr_name_cipher *cipher, const uint8_t *a, size_
     size_t common = (a_size < b_size ? a_size : b_size) - SUFFIX_BYTES;
     for (size_t at = 0; at < common; at += SR_NAME_BLOCK_BYTES) {
         if (!blocks_equal(a + at, b + at)) {
-            return compare_blocks(cipher, a + at, b + at,
-                                  at == 0 ? cipher->iv : a + at - SR_NAME_BLOCK_BYTES);
+            return compare_blocks(cipher, a + at, b + at, block_before(cipher, a, at));
         }
     }
     if (a_size != b_size) {

@@ -45,15 +45,13 @@
 
 struct sr_name_cipher;
 
-/* Makes name ciphers created from now on use OpenSSL. By default they use the CPU's AES
- * instructions directly (name_cipher_native.c), because an index search decrypts many single
- * blocks. The ciphertext is the same. Thread-safe. */
-void sr_name_cipher_use_only_openssl(void);
-
-/* Creates a cipher whose key and IV are derived from data key @data_key_id. It is immutable, so any
- * thread may use it. */
+/* Creates a cipher whose key and IV are derived from data key @data_key_id. Any number of threads
+ * may use it at the same time. */
 int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
                        struct sr_name_cipher **ret, struct sr_err *err);
+/* As sr_name_cipher_new, but with copies of @key and @iv. */
+struct sr_name_cipher *sr_name_cipher_from_key(const uint8_t key[SR_KEY_BYTES],
+                                               const uint8_t iv[SR_NAME_BLOCK_BYTES]);
 void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine */
 
 /* Encrypts a name. @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to

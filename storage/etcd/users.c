@@ -14,8 +14,8 @@
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
 #include "storage/state/auth/users.h"
-#include "storage/state/auth/users_command.h"
-#include "storage/state/kv/range.h"
+#include "storage/state/auth/users_lists.h"
+#include "storage/state/range/range.h"
 
 #define ENABLED  "authEnabled"
 #define REVISION "authRevision"

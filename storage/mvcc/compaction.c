@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compacts to revision C: removes each version superseded by a newer one at or below C, and each
+ * Removes old versions from LMDB, on the flush thread. Every put or delete (an event) adds a
+ * version, so without compaction the database would only grow. A version is stored twice: the
+ * table `log` has its record in revision order, and the table `idx` has its header in key order,
+ * newest first. The version of a delete is a tombstone.
+ *
+ * Compacting to revision C removes each version superseded by a newer one at or below C, and each
  * tombstone before C. It walks the log table in order, so its cost depends on the number of events
  * since the last compaction, not on the database size:
  *
@@ -12,13 +17,20 @@
  * the next one, whereas that of an older version rewrites a page or two at a random position. The
  * further compaction lags, the more versions this rule removes, so it catches up (decision 0107).
  *
- * Because of this order, a key never has more than one older version left. A tombstone exactly at C
- * is kept, because a reader at C must see the deletion and its revision. The next compaction starts
- * again with the events at C and removes it.
+ * Because of this order, an event that the walk compacts has at most one older version left. A
+ * tombstone exactly at C is kept, because a reader at C must see the deletion and its revision. The
+ * next compaction starts again with the events at C and removes it.
  *
  * The walk skips the events of retained keys once (history/retention.h). A purge marker
  * removes those versions through the index. Only the end of a retention or hold makes the walk
  * start again further back.
+ *
+ * A key is retained if the policy or a legal hold keeps its history. A purge marker is the
+ * tombstone of an internal key that orders the removal of such history nevertheless. A key that
+ * is too long for LMDB also has links: rows of `idx` that lead a scan to it (lmdb/links.h).
+ *
+ * Each batch runs inside a transaction of flush.c, which also stores the position of the walk.
+ * So a version always leaves both tables together, and the walk resumes after a crash.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -26,10 +38,13 @@
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/store_internal.h"
 
-/* Events are read in groups, so that no cursor is open on the log table while it is changed. */
+/* Events are copied out in groups before they are processed, because removals move the cursor on
+ * the log table and invalidate the rows that it has returned. The size of a group only bounds that
+ * copy, and does not affect the result. */
 #define GROUP_EVENTS 128
 /* A batch ends after this many links of long keys and purged versions, because each changes a
- * random page. */
+ * random page. The limit on events alone would not bound the transaction, as one purge marker can
+ * remove any number of versions. */
 #define BATCH_SCATTERED 2048
 
 struct event {
@@ -56,6 +71,8 @@ bool sr_compaction_is_pending(const struct sr_compaction *compaction)
     return compaction->cursor_rev <= compaction->target;
 }
 
+/* @limit is below the target while the next incremental backup still needs the versions in between.
+ * A compaction can thus be pending, and yet have nothing that it may do now. */
 bool sr_compaction_has_work(const struct sr_compaction *compaction, int64_t limit)
 {
     return compaction->cursor_rev <= limit;
@@ -66,7 +83,9 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
     if (target <= compaction->target) {
         return;
     }
-    /* Tombstones at the old target were kept. Revisit its events to remove them. */
+    /* Tombstones at the old target were kept. Revisit its events to remove them. A cursor that is
+     * still before them will get there anyway, and must not skip ahead. Before the first
+     * compaction, there is no old target. */
     if (compaction->cursor_rev >= compaction->target && compaction->target > 0) {
         compaction->cursor_rev = compaction->target;
         compaction->cursor_sub = 0;
@@ -74,15 +93,23 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
     compaction->target = target;
 }
 
+/* Returns the highest revision that the walk has ever entered, even partly. An incremental backup
+ * uses it to decide whether the events that it needs are all still stored. */
 int64_t sr_compaction_reached(const struct sr_compaction *compaction)
 {
+    /* The cursor names the next event. At sub 0, no event of its revision has been processed. */
     int64_t last = compaction->cursor_rev - (compaction->cursor_sub == 0);
     return last > compaction->rewound_from ? last : compaction->rewound_from;
 }
 
 void sr_compaction_rewind(struct sr_compaction *compaction, int64_t revision)
 {
+    /* History that was retained from the target or later has not made the walk skip anything.
+     * Neither has history that the cursor has yet to reach. Repeating events is harmless, because
+     * the same rules apply to the versions that are left. */
     if (revision < compaction->target && revision <= compaction->cursor_rev) {
+        /* Versions up to the old position are gone. An incremental backup must still learn that,
+         * or it would read the log table as if it were complete. */
         compaction->rewound_from = sr_compaction_reached(compaction);
         compaction->cursor_rev = revision > 0 ? revision : 0;
         compaction->cursor_sub = 0;
@@ -105,6 +132,8 @@ static int parse_event(const MDB_val *key, const MDB_val *data, struct event *re
     }
     ret->revision = (int64_t)sr_get_u64(bytes);
     ret->sub = sr_get_u32(bytes + 8);
+    /* Bytes 12 and 13 are the chunk number. The seek must have found the first chunk of a
+     * record, which is the one with the name. */
     if (!sr_record_name(data, &name) || bytes[12] != 0 || bytes[13] != 0) {
         return corrupt(ret->revision, "invalid record", err);
     }
@@ -123,6 +152,8 @@ static int read_group(struct batch *batch, int64_t revision, uint32_t sub, size_
     while (have < count) {
         MDB_val key = {sizeof(bytes), bytes};
         MDB_val data;
+        /* Seeking to each event, instead of stepping, skips the further chunks of a large
+         * record. */
         sr_log_key_pack(bytes, revision, sub, 0);
         int status = mdb_cursor_get(batch->log, &key, &data, MDB_SET_RANGE);
         if (status == MDB_NOTFOUND) {
@@ -150,8 +181,12 @@ static int remove_record(struct batch *batch, size_t encrypted_name_size,
                          const struct sr_version *version, struct sr_err *err)
 {
     struct sr_table_digests *digests = &batch->store->lmdb.digests;
+    /* The first chunk gives the real size. This value only lets the loop start. */
     size_t size = 1;
 
+    /* The digest authenticates which rows exist. Without this update, the next check of the table
+     * would report the removal as corruption. The row in `idx` needs no such update, because the
+     * index is verified against the log table. */
     digests->sums[SR_DIGEST_LOG] -=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
     for (size_t chunk = 0, removed = 0; removed < size; chunk++) {
@@ -200,6 +235,8 @@ static int find_version(struct batch *batch, struct event *event, struct sr_vers
     }
     SR_TRY(sr_header_decrypt(&batch->store->decryptor, batch->txn, encrypted_name, event->revision,
                              &encrypted, ret_version, err));
+    /* remove_record finds the record by the header's sub, and would otherwise remove that of
+     * another key. */
     if (ret_version->sub != event->sub) {
         return corrupt(event->revision, "index and log differ", err);
     }
@@ -230,6 +267,8 @@ static int remove_tombstone(struct batch *batch, const struct event *event,
 {
     struct sr_store *store = batch->store;
     SR_AUTO(sr_buf_close) struct sr_buf links = {0};
+    /* The links are stored in the record, so they must be read before it is removed. Only the
+     * removal of a tombstone can leave a key without any version, and thus a link unused. */
     if (sr_name_is_grouped(store->lmdb.codec, event->key.bytes)) {
         SR_TRY(sr_record_links(batch->log, version, &links, err));
     }
@@ -255,9 +294,12 @@ static int is_superseded(struct batch *batch, const struct event *event, int64_t
         status =
             sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &newer, err);
         SR_TRY(status);
+        /* A version that was replaced only after @target is the one that a reader at @target
+         * sees. */
         *ret = newer.mod_revision > event->revision && newer.mod_revision <= target;
         status = 0;
     }
+    /* Undo the step. If there was no previous row, the event's version is the first one. */
     if (status == 0 || status == MDB_NOTFOUND) {
         status = mdb_cursor_get(batch->idx, &key, &encrypted, status == 0 ? MDB_NEXT : MDB_FIRST);
     }
@@ -268,6 +310,8 @@ static int is_superseded(struct batch *batch, const struct event *event, int64_t
 static int find_oldest(struct batch *batch, struct sr_idx_key *name, struct sr_version *ret,
                        struct sr_err *err)
 {
+    /* LMDB can only seek forward. So seek past the key's versions, and step back to the last
+     * one. */
     sr_idx_key_set_last(name);
     MDB_val key = sr_idx_key_val(name);
     MDB_val encrypted;
@@ -283,7 +327,9 @@ static int find_oldest(struct batch *batch, struct sr_idx_key *name, struct sr_v
                      : sr_lmdb_failed(code, "compaction: read index", err);
 }
 
-/* Compacts @key to @revision, the oldest version first. SR_AGAIN: the batch is full. */
+/* Compacts @key to @revision, the oldest version first. SR_AGAIN: the batch is full. A batch can
+ * end between any two removals. In the opposite order, a read could then find an older value in
+ * place of a removed one. */
 static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision, struct sr_err *err)
 {
     struct event event = {0};
@@ -296,6 +342,8 @@ static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision,
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
         event.revision = oldest.mod_revision;
+        /* A tombstone exactly at the target stays, as in the ordinary walk. A value stays unless it
+         * was replaced by @revision. */
         bool is_obsolete = event.revision <= revision && event.revision < batch->target;
         if (!oldest.tombstone) {
             SR_TRY(is_superseded(batch, &event, revision, &is_obsolete, err));
@@ -312,7 +360,9 @@ static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision,
 
 SR_DEFINE_AUTO_PTR(sr_view_free, struct sr_view *);
 
-/* Carries out @event if it is a purge marker. SR_AGAIN: the batch is full. */
+/* Carries out @event if it is a purge marker. SR_AGAIN: the batch is full. The next batch then
+ * scans from the first key again. It gets further, because keys that are already purged do not
+ * count toward its limit. */
 static int purge(struct batch *batch, struct event *event, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
@@ -324,8 +374,12 @@ static int purge(struct batch *batch, struct event *event, struct sr_err *err)
     }
     struct sr_version marker = {0};
     SR_TRY(find_version(batch, event, &marker, err));
+    /* The view does not see this transaction's removals. That is safe because it only supplies the
+     * names, and purge_key looks up their versions in the transaction. */
     SR_TRY(sr_view_new(batch->store, &view, err));
     SR_TRY(sr_view_begin(view, false, err));
+    /* An ordinary scan skips deleted keys, and those of a person whose erasure is pending. Their
+     * history must be purged too. */
     view->shows_hidden = true;
     SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
     sr_scan_include_deleted(scan);
@@ -333,12 +387,18 @@ static int purge(struct batch *batch, struct event *event, struct sr_err *err)
     struct sr_version version;
     int status;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
+        /* A marker abbreviates a very long name, and its interval then also has the keys of other
+         * names with the same start. */
+        if (!sr_purge_marker_covers(sr_buf_bytes(&batch->name), key)) {
+            continue;
+        }
+        /* A marker stores the revision up to which it purges in create_revision. */
         SR_TRY(purge_key(batch, key, marker.create_revision, err));
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-/* Sets batch->name. */
+/* Sets batch->name to the plaintext key of @event, which retention rules are matched against. */
 static int decrypt_name(struct batch *batch, struct event *event, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf links = {0};
@@ -361,26 +421,34 @@ static int compact_event(struct batch *batch, struct event *event, struct sr_err
     if (batch->scattered >= BATCH_SCATTERED) {
         return SR_AGAIN;
     }
+    /* If nothing is retained, the ordinary rules remove all that a marker would, and no name
+     * needs to be decrypted. Otherwise a marker is carried out before it can be removed below:
+     * readers rely on it to omit the purged versions for as long as any is stored. */
     if (sr_retains_any(batch->retention)) {
         SR_TRY(decrypt_name(batch, event, err));
         SR_TRY(purge(batch, event, err));
         int64_t from = sr_retained_from(batch->retention, sr_buf_bytes(&batch->name));
         target = from < target ? from : target;
     }
+    /* The event is part of its key's retained history. */
     if (event->revision > target) {
         return SR_OK;
     }
     SR_TRY(find_version(batch, event, &version, err));
 
     if (version.tombstone) {
+        /* This uses the store's target, and not the key's. A watch can start at the former, and
+         * needs the deletion there. A read at the latter finds no key with or without it. */
         is_obsolete = event->revision < batch->target;
     } else {
         SR_TRY(is_superseded(batch, event, target, &is_obsolete, err));
     }
+    /* If a tombstone were removed without its predecessor, the deleted key would reappear. */
     SR_TRY(remove_older(batch, event, err));
     if (!is_obsolete) {
         return SR_OK;
     }
+    /* remove_older has moved the cursor away from this version. */
     SR_TRY(find_version(batch, event, &version, err));
     return version.tombstone ? remove_tombstone(batch, event, &version, err)
                              : remove_version(batch, event->key.encrypted_name_size, &version, err);
@@ -402,6 +470,8 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
             compaction->cursor_sub = batch->events[i].sub + 1;
         }
         done += count;
+        /* No event is left up to the limit. The last one may have a lower revision, so the
+         * cursor must be moved past the limit for the compaction to count as finished. */
         if (count < want) {
             compaction->cursor_rev = batch->limit + 1;
             compaction->cursor_sub = 0;
@@ -411,6 +481,8 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
     return SR_OK;
 }
 
+/* After an error, @txn may have half of a removal, and @compaction may have advanced. The flush
+ * aborts the transaction and discards its copy of @compaction. */
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
                        const struct sr_system_record *policy, int64_t limit, size_t events_max,
                        struct sr_err *err)
@@ -422,7 +494,9 @@ int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compactio
                           .limit = limit};
     int status;
 
-    /* No pin is held, and new views know the target. */
+    /* No snapshot or backup holds a pin, which would entitle it to the old versions. The target is
+     * already announced, so that a view that opens during the commit starts again instead of
+     * missing versions. */
     sr_check(store->removing);
     sr_check(atomic_load(&store->compacting_to) == compaction->target);
     sr_check(limit <= compaction->target); /* readers may still need what comes later */
@@ -433,7 +507,10 @@ int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compactio
     if (status == 0) {
         batch.events = sr_calloc(GROUP_EVENTS, sizeof(*batch.events));
         status = compact_events(&batch, compaction, events_max, err);
+        /* A full batch is committed like any other. The cursor is still at the unfinished event. */
         status = status == SR_AGAIN ? SR_OK : status;
+        /* A purge can remove versions without moving the cursor. The scrub detects that by this
+         * count. */
         compaction->batches++;
         sr_buf_wipe(&batch.name);
         sr_free(batch.events);

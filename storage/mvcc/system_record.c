@@ -1,7 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Manages system record versions: installed by a command, published to readers, and written to LMDB
- * by the next flush.
+ * Manages the versions of system records, which are replicated state other than keys, such as the
+ * membership or the users. The threads of a store are at different log entries, so it has three
+ * slots for each record:
+ *
+ *    1. system_records has the one that the last command installed. Only the apply thread uses
+ *       it.
+ *    2. published_records has the one that readers see, from the end of that command's batch.
+ *       The mutex guards it.
+ *    3. durable_records has the one in LMDB. Only the flush thread uses it.
+ *
+ * A version never changes once it is shared. So threads read it without a lock, and equal
+ * pointers mean that nothing has changed. Its confidential part, the secret, is kept apart,
+ * because the rest is hashed and shown to operators.
  */
 #include "storage/mvcc/system_record.h"
 
@@ -10,6 +21,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
+#include "proto/message.h"
 #include "storage/mvcc/history/hold_set.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/mvcc/store_internal.h"
@@ -27,6 +39,8 @@ struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
     return record;
 }
 
+/* A version keeps both forms. The packed bytes are hashed and stored, and the message spares each
+ * reader from unpacking its own copy. */
 const void *sr_system_record_unpack(struct sr_system_record *record,
                                     const ProtobufCMessageDescriptor *descriptor)
 {
@@ -38,12 +52,14 @@ const void *sr_system_record_unpack(struct sr_system_record *record,
 struct sr_system_record *sr_system_record_ref(struct sr_system_record *record)
 {
     if (record != NULL) {
+        /* An existing reference keeps the version alive, so the increment needs no ordering. */
         size_t before = atomic_fetch_add_explicit(&record->references, 1, memory_order_relaxed);
         sr_check(before > 0);
     }
     return record;
 }
 
+/* The decrement is acq_rel, so that all uses by other threads precede the free. */
 void sr_system_record_unref(struct sr_system_record *record)
 {
     if (record != NULL &&
@@ -57,6 +73,7 @@ void sr_system_record_unref(struct sr_system_record *record)
     }
 }
 
+/* A secret has its own reference count, because successive versions share it. */
 struct sr_system_record_secret *sr_system_record_secret_new(struct sr_bytes secret)
 {
     struct sr_system_record_secret *shared = sr_secret_alloc(sizeof(*shared) + secret.size);
@@ -82,7 +99,8 @@ void sr_system_record_secret_unref(struct sr_system_record_secret *secret)
 
 /* ---- Disk ---- */
 
-/* Append value @name of `meta`, if it exists. */
+/* Appends the value @name of `meta`. A record is absent until its first version, so that is no
+ * error. A value that was removed from the file is detected by the digest of `meta`. */
 static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
                           struct sr_buf *out, struct sr_err *err)
 {
@@ -95,6 +113,7 @@ static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
     SR_TRY(status);
     status = sr_meta_get_decrypted(decryptor, txn, name, sr_buf_extend(out, size), size, err);
     if (status != SR_OK) {
+        /* Do not leave unauthenticated bytes in the result. */
         out->size = before;
     }
     return status;
@@ -117,6 +136,8 @@ static int decode_record(const struct sr_store *store, enum sr_system_record_id 
                          struct sr_system_record **ret, struct sr_err *err)
 {
     const struct sr_system_record_type *type = &store->record_types[id];
+    /* This also rejects a missing secret. The check of the type reads it without testing its
+     * size. */
     if (secret.size != type->secret_bytes) {
         return sr_err_set(err, SR_CORRUPT, "%s: invalid secret size %zu", type->name, secret.size);
     }
@@ -147,7 +168,9 @@ static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_
         return SR_OK;
     }
     store->system_records[id] = record;
+    /* This keeps the first flush from writing the same version again. */
     store->durable_records[id] = sr_system_record_ref(record);
+    /* The backup catalog uses this to hold back compaction until the backup jobs have started. */
     if (type->loaded != NULL) {
         type->loaded(store, record);
     }
@@ -160,10 +183,14 @@ int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *
     for (unsigned id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
         status = load_one(store, txn, (enum sr_system_record_id)id, err);
     }
+    /* The store is still being opened, so this needs no mutex. After an error, the open fails, and
+     * no reader sees the incomplete set. */
     sr_system_records_publish(store);
     return status;
 }
 
+/* This leaves durable_records alone. The flush updates them after its commit, so that the retry of
+ * a failed transaction writes the same versions again. */
 int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
                             struct sr_system_record *const records[SR_SYSTEM_RECORDS],
                             struct sr_err *err)
@@ -177,6 +204,7 @@ int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
         }
         SR_TRY(sr_meta_put_encrypted(&store->lmdb, txn, type->name,
                                      (struct sr_bytes){record->packed, record->size}, err));
+        /* Most changes keep the secret of the previous version, which LMDB already has. */
         if (record->secret != NULL && (durable == NULL || durable->secret != record->secret)) {
             SR_TRY(sr_meta_put_encrypted(
                 &store->lmdb, txn, type->secret_name,
@@ -194,6 +222,8 @@ static void replace(struct sr_system_record **slot, struct sr_system_record *rec
     *slot = record;
 }
 
+/* Unlike an installation, this adds nothing to the state hash. The snapshot brings its own hash,
+ * which already covers the record. */
 int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
                             struct sr_bytes packed, struct sr_bytes secret, struct sr_err *err)
 {
@@ -214,9 +244,13 @@ int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
     const struct sr_system_record *before = store->system_records[id];
     sr_check(next->epoch >
              (before == NULL ? 0 : before->epoch)); /* lets readers detect the change */
+    /* A record without its secret could not be loaded again, and readers of a type with a
+     * descriptor rely on its message. */
     sr_check((next->secret != NULL) == (store->record_types[id].secret_name != NULL));
     sr_check((next->message != NULL) == (store->record_types[id].descriptor != NULL));
     replace(&store->system_records[id], next);
+    /* The state hash covers the record, so that members detect if theirs differ. It covers the
+     * secret indirectly: the only record with one, the backup catalog, contains its digest. */
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
     sr_statehash_system_record(hash, store->record_types[id].event,
                                (struct sr_bytes){next->packed, next->size});
@@ -230,7 +264,9 @@ void sr_system_records_publish(struct sr_store *store)
         if (record == store->published_records[id]) {
             continue;
         }
+        /* A record that was published is never removed, so one that differs is not NULL. */
         replace(&store->published_records[id], sr_system_record_ref(record));
+        /* Readers compare this epoch with that of their copy, without taking the mutex. */
         atomic_store(&store->record_epochs[id], record->epoch);
         if (store->record_types[id].published != NULL) {
             store->record_types[id].published(store, record);
@@ -238,6 +274,7 @@ void sr_system_records_publish(struct sr_store *store)
     }
 }
 
+/* The reference is taken under the mutex, or a concurrent publish could free the version first. */
 struct sr_system_record *sr_system_record_published(struct sr_store *store,
                                                     enum sr_system_record_id id)
 {
@@ -248,15 +285,25 @@ struct sr_system_record *sr_system_record_published(struct sr_store *store,
     return record;
 }
 
+/* Before the first version, the type's initial message stands in, so callers never handle NULL.
+ * That message is static, and callers release what they get, so it is packed and unpacked into a
+ * reference-counted copy. */
 static const void *message_of(const struct sr_system_record_type *type,
                               const struct sr_system_record *record)
 {
-    const void *message = record != NULL ? sr_shared_ref(record->message)
-                                         : sr_shared_unpack(type->descriptor, type->initial);
+    SR_AUTO(sr_buf_close) struct sr_buf initial = {0};
+    if (record == NULL && type->initial != NULL) {
+        sr_message_append(&initial, type->initial);
+    }
+    const void *message = record != NULL
+                              ? sr_shared_ref(record->message)
+                              : sr_shared_unpack(type->descriptor, sr_buf_bytes(&initial));
     sr_check(message != NULL);
     return message;
 }
 
+/* This lets a caller read other published state under the same lock, and thus of the same log
+ * entry. */
 const void *sr_system_record_message_locked(const struct sr_store *store,
                                             enum sr_system_record_id id)
 {
@@ -271,17 +318,22 @@ const void *sr_system_record_message(struct sr_store *store, enum sr_system_reco
     return message;
 }
 
+/* A command must see the earlier commands of its batch, which are not published yet. Only the apply
+ * thread uses this slot, so it needs no lock. */
 const void *sr_system_record_current(const struct sr_store *store, enum sr_system_record_id id)
 {
     return message_of(&store->record_types[id], store->system_records[id]);
 }
 
+/* A command edits a copy, because readers may share the current message. */
 void *sr_system_record_copy(const struct sr_store *store, enum sr_system_record_id id)
 {
     SR_SHARED const ProtobufCMessage *current = sr_system_record_current(store, id);
     return sr_shared_copy(current);
 }
 
+/* A frozen memtable takes these references, so that its flush stores the versions of its last log
+ * entry while apply installs newer ones. */
 void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS],
                            struct sr_system_record *ret[SR_SYSTEM_RECORDS])
 {

@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens and closes read views. Opening takes two steps. First, under one lock, it takes references
+ * A view is a consistent read snapshot of the store. A version moves from the active memtable to
+ * the frozen one, and then its record goes to LMDB. Its header stays in the index buffer (the
+ * memtables `filling` and `flushing`) until LMDB's index has it. A view searches these in that
+ * order, newest first. The writer's view belongs to the apply thread, and also sees what is not
+ * published yet.
+ *
+ * Opening a view takes two steps. First, under one lock, it takes references
  * to the memtables and copies the published state. Then it begins an LMDB transaction. Between the
  * two steps, a flush may move versions to the next memtable or to LMDB. The view then sees them
- * twice, which is harmless, as versions never change. It never misses one.
+ * twice, which is harmless, as versions never change. In the opposite order, it could miss them.
  *
  * The filling table of the index buffer grows while views read it. New entries there may have
  * records that this view's LMDB transaction does not see. But the view does not need them: either
@@ -23,6 +29,8 @@
 #include "storage/mvcc/lmdb/record.h"
 #include "storage/mvcc/store_internal.h"
 
+/* Creates the transaction and the cursors, and leaves them reset. A reset transaction keeps its
+ * reader slot, but does not keep LMDB from reusing pages. */
 static int open_txn(struct sr_view *view, struct sr_err *err)
 {
     struct sr_lmdb *lmdb = &view->store->lmdb;
@@ -48,6 +56,8 @@ int sr_view_new(struct sr_store *store, struct sr_view **ret, struct sr_err *err
 
     view->store = store;
     sr_decryptor_init(&view->decryptor, &store->lmdb);
+    /* LMDB passes no context to the comparator of encrypted names, so a thread must select its
+     * store before it calls LMDB. */
     sr_lmdb_enter(&store->lmdb);
     status = open_txn(view, err);
     if (status != SR_OK) {
@@ -64,6 +74,8 @@ void sr_view_free(struct sr_view *view)
         return;
     }
     sr_view_end(view);
+    /* LMDB does not free the cursors of a read transaction with it. They can be missing if open_txn
+     * has failed. */
     if (view->idx != NULL) {
         mdb_cursor_close(view->idx);
     }
@@ -82,9 +94,12 @@ void sr_view_free(struct sr_view *view)
 
 static int renew(struct sr_view *view, struct sr_err *err)
 {
-    /* A transaction that starts before these tables exist cannot use them. */
+    /* The lease and audit tables are created on first use, and a transaction that started earlier
+     * cannot use them. So the flags are read before it starts. */
     view->has_leases = atomic_load(&view->store->lmdb.has_leases);
     view->has_audit = atomic_load(&view->store->lmdb.has_audit);
+    /* Lookups skip the integrity check of the index page that they checked last. LMDB may have
+     * reused that page since the previous transaction. */
     view->checked_page = 0;
     int status = mdb_txn_renew(view->txn);
 
@@ -117,15 +132,25 @@ static void acquire_tables(struct sr_view *view, bool writer)
             sr_memtable_ref(tables[i]);
         }
     }
+    /* These records are taken under the same lock as the state, so that all are of one log
+     * entry. A read needs the dictionaries to decompress values, and the policy for the definitions
+     * of the indexes. */
     view->dictionaries = sr_system_record_ref(store->published_records[SR_SYSTEM_DICTIONARIES]);
     view->state = store->published;
     view->policy = sr_system_record_ref(store->published_records[SR_SYSTEM_POLICY]);
+    /* Index entries, which find records by a field of their values, have a sequence of their own.
+     * It hides unpublished entries from a reader, as `visible` does for versions. */
     view->entry_sequence = writer ? INT64_MAX : store->entries.published;
+    /* A view needs the erasure state only to skip hidden subjects (people whose erasure is
+     * pending), and usually there are none. */
     struct sr_system_record *erasure = store->published_records[SR_SYSTEM_ERASURE];
     view->erasure =
         erasure != NULL && erasure->hidden != NULL ? sr_system_record_ref(erasure) : NULL;
     pthread_mutex_unlock(&store->mutex);
     view->visible = view->state.revision;
+    /* A command must see the effects of earlier commands in its batch, and its own. For that
+     * reason, reads through the writer's view also use the current dictionaries and erasure state
+     * instead of the published ones above. */
     if (writer) {
         view->state = store->apply;
         view->visible = INT64_MAX;
@@ -140,6 +165,8 @@ static void release_tables(struct sr_view *view)
     }
     sr_system_record_unref(view->erasure);
     view->erasure = NULL;
+    /* The guard detects an erasure between the views of one long read. It belongs to that read, and
+     * must not reach the next user of this view. */
     view->guard = NULL;
     sr_system_record_unref(view->dictionaries);
     view->dictionaries = NULL;
@@ -161,6 +188,8 @@ int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
             return status;
         }
         view->open_status = SR_OK;
+        /* This check follows the start of the transaction, so it notices every removal that the
+         * transaction can see. A retry gets a published state that includes that flush. */
         if (atomic_load(&store->compacting_to) <= view->state.compact_revision &&
             atomic_load(&store->entries.flushing) <= view->entry_sequence) {
             return SR_OK;
@@ -178,6 +207,8 @@ void sr_view_end(struct sr_view *view)
     release_tables(view);
 }
 
+/* Reports an error of the database to the store too. Corruption or an I/O error concerns more than
+ * this request, so the store then fails, and later attempts to open a view return that error. */
 int sr_view_failed(struct sr_view *view, struct sr_err *err)
 {
     if (err != NULL) {
@@ -201,15 +232,19 @@ static int begin_reader(struct sr_store *store, struct sr_view **view, struct sr
 
 int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *err)
 {
+    /* @err may be NULL, but the store must keep the text of its failure. */
     struct sr_err local;
     struct sr_view *view;
     SR_TRY(sr_store_failure(store, err));
     pthread_mutex_lock(&store->mutex);
+    /* Each view takes one of LMDB's reader slots, some of which must remain for the store
+     * itself. */
     if (store->views_open == SR_VIEWS_MAX) {
         pthread_mutex_unlock(&store->mutex);
         return sr_err_set(err, SR_LIMIT, "too many open views (%d)", SR_VIEWS_MAX);
     }
     store->views_open++;
+    /* Reusing a view saves creating its transaction and deriving its decryption keys. */
     view = store->idle_views;
     if (view != NULL) {
         store->idle_views = view->next_idle;
@@ -223,6 +258,7 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
         if (err != NULL) {
             *err = local;
         }
+        /* A lack of reader slots is SR_LIMIT, which does not fail the store. */
         return sr_store_fail(store, &local);
     }
     *ret = view;
@@ -240,6 +276,8 @@ void sr_view_close(struct sr_view *view)
     /* On the idle list, the view of the apply thread would be shared with a reader. */
     sr_check(view != store->writer);
     sr_check(sr_view_is_open(view)); /* a second close would put it on the idle list twice */
+    /* The next reader that gets this view must not see hidden records. */
+    view->shows_hidden = false;
     sr_view_end(view);
     pthread_mutex_lock(&store->mutex);
     view->next_idle = store->idle_views;
@@ -258,12 +296,16 @@ int64_t sr_view_compact_revision(const struct sr_view *view)
     return view->state.compact_revision;
 }
 
+/* A restored cluster skips the revisions that the old one may have issued. It does not know what a
+ * client saw at those, so it treats them as compacted. */
 bool sr_view_lacks_revision(const struct sr_view *view, int64_t revision)
 {
     return revision < view->state.compact_revision ||
            sr_timeline_skips(&view->state.timeline, revision);
 }
 
+/* A watch may not start before the last restore, even if that history exists. Its client may have
+ * seen changes that the restore lost, and no event would undo them. */
 int64_t sr_view_watch_revision(const struct sr_view *view)
 {
     int64_t restored = sr_timeline_restored_at(&view->state.timeline);
@@ -278,9 +320,14 @@ int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revisi
     int status;
 
     sr_lmdb_enter(&view->store->lmdb);
+    /* The versions of a name sort newest first, so the first row from here on is the wanted one,
+     * unless it has another name. */
     sr_idx_key_set_revision(name, revision);
     MDB_val found = sr_idx_key_val(name);
     int code = sr_index_lookup_seek(view, view->idx, &found, &encrypted, &version, &status);
+    /* `status` comes from verifying the rows around the position, and `code` from LMDB. The former
+     * takes precedence, because a corrupt name can misdirect the search and make a key look
+     * absent. */
     SR_TRY(status);
     if (code == MDB_NOTFOUND || (code == 0 && !sr_idx_key_same(name, &found))) {
         return SR_NOT_FOUND;
@@ -298,9 +345,11 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
     struct sr_store *store = view->store;
     struct sr_idx_key name;
 
+    /* sr_writer_view cannot return an error, so its failure to open is reported here. */
     if (view->open_status != SR_OK) {
         return view->open_status;
     }
+    /* A client may look up such a key, but none can have been stored. */
     if (key.size > SR_KEY_BYTES_MAX) {
         return SR_NOT_FOUND;
     }
@@ -314,6 +363,7 @@ int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
     const struct sr_memtable_entry *entry;
     int status;
 
+    /* The active memtable keeps growing, and may have part of an unfinished revision. */
     if (revision > view->visible) {
         revision = view->visible;
     }
@@ -326,6 +376,9 @@ int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
     return status == SR_OK || status == SR_NOT_FOUND ? status : sr_view_failed(view, err);
 }
 
+/* Returns only what a client may see: no deletion, no internal key such as the chunk of a blob, and
+ * no record of a hidden subject. Retention, purges, and blobs need those, and use
+ * sr_view_get_any. */
 int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
                 struct sr_version *ret_version, struct sr_err *err)
 {
@@ -347,11 +400,15 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
     size_t encrypted_name_size;
     int status;
 
+    /* Only the active and frozen memtables have values. Any other version has its record in
+     * LMDB. */
     if (entry != NULL && entry->version.mod_revision == version->mod_revision) {
         struct sr_bytes bytes = sr_memtable_value(entry);
         sr_buf_append(value, bytes.data, bytes.size);
         return SR_OK;
     }
+    /* The caller has found @version through a successful read, which rules out both a view that
+     * failed to open and a key that is too long. */
     sr_check(view->open_status == SR_OK && key.size <= SR_KEY_BYTES_MAX);
     sr_lmdb_enter(&view->store->lmdb);
     encrypted_name_size =

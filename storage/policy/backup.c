@@ -58,7 +58,7 @@ static int check_region(const struct sr_config_source *source,
     if (backup->allowed_regions_count == 0) {
         return SR_OK;
     }
-    const char *region = backup->targets[i].region;
+    const char *region = backup->targets[i].settings.region;
     char path[SR_CONFIG_PATH_MAX];
     if (region == NULL) {
         return sr_config_reject(source, err, target_path(path, i, "region"),
@@ -90,19 +90,20 @@ static int check_target(const struct sr_config_source *source,
                                     "\"%s\" is already used by backup.targets[%u]", target->name,
                                     k);
         }
-        if (sr_target_same_url(target->url, backup->targets[k].url) &&
-            is_same_text(target->endpoint, backup->targets[k].endpoint)) {
+        if (sr_target_same_url(target->settings.url, backup->targets[k].settings.url) &&
+            is_same_text(target->settings.endpoint, backup->targets[k].settings.endpoint)) {
             return sr_config_reject(source, err, target_path(path, i, "url"),
                                     "same location as backup.targets[%u]; their backups would "
                                     "get the same sequence numbers",
                                     k);
         }
     }
-    if (strncmp(target->url, "s3://", 5) != 0 && strncmp(target->url, "file:///", 8) != 0) {
+    if (!sr_target_url_is_valid(target->settings.url)) {
         return sr_config_reject(source, err, target_path(path, i, "url"),
-                                "must be s3://BUCKET/PREFIX or file:///DIRECTORY");
+                                "must be " SR_TARGET_URL_FORMS);
     }
-    if ((target->object_lock_mode == SR_TARGET_LOCK_NONE) != (target->object_lock_days == 0)) {
+    if ((target->settings.object_lock_mode == SR_TARGET_LOCK_NONE) !=
+        (target->object_lock_days == 0)) {
         return sr_config_reject(source, err, target_path(path, i, "object_lock_days"),
                                 "must be set together with object_lock_mode");
     }

@@ -17,31 +17,12 @@
 
 struct sr_config_target {
     char *name; /* identifies the target in the backup catalog, logs, and metrics */
-    char *url;
-    char *region;   /* struct sr_target_config describes this and the following fields */
-    char *endpoint; /* absent strings are NULL */
-    bool virtual_host;
-    char *storage_class;
-    char *acl;
-    enum sr_target_sse sse;
-    char *sse_kms_key;
-    enum sr_target_lock object_lock_mode;
+    /* What sr_target_open takes. The policy states where and how objects are stored (keys.c), and
+     * each node's file states how that node reaches them (node/config/schema.c). The list
+     * allowed_regions is borrowed from the enclosing struct sr_config_backup. */
+    struct sr_target_config settings;
     unsigned object_lock_days;
-    char *subject_keys_url; /* the location of the subject keys; NULL: url */
-    bool checksum_sha256;
-    bool soft_delete_disabled;
-    /* The rest is not in the policy, but in each node's file. */
-    char *credentials_file;
-    char *credentials_command;
-    char *profile;
-    char *proxy;
-    char *ca_file;
-    unsigned upload_concurrency;
-    uint64_t part_bytes;
-    uint64_t bytes_per_second; /* 0: no limit */
-    unsigned connect_timeout_ms;
-    unsigned stall_timeout_ms;
-    unsigned max_attempts;
+    char *subject_keys_url; /* the location of the subject keys; NULL: settings.url */
 };
 
 struct sr_config_backup {

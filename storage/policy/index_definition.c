@@ -43,3 +43,11 @@ bool sr_index_definition_is_valid(const char *name, const char *keys, const char
            sr_key_pattern_is_valid(pattern) && utf8 != NULL &&
            strlen(field) <= SR_INDEX_FIELD_BYTES_MAX && is_field(field);
 }
+
+bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index)
+{
+    return index->id >= 1 && index->id <= SR_INDEXES_MAX &&
+           sr_index_definition_is_valid(index->name, index->keys, index->field) &&
+           (unsigned)index->state <= STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING &&
+           index->position.len <= SR_KEY_BYTES_MAX;
+}

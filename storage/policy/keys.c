@@ -68,19 +68,19 @@ static const char *const requirements[] = {"required", "optional", NULL};
 #define OWNER struct sr_config_target
 static const struct sr_config_key target_keys[] = {
     TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
-    TEXT("url", url, REQUIRED),
-    TEXT("region", region),
-    TEXT("endpoint", endpoint),
-    BOOLEAN("virtual_host", virtual_host),
-    TEXT("storage_class", storage_class),
-    TEXT("acl", acl),
-    CHOICE("sse", sse, sse_modes),
-    TEXT("sse_kms_key", sse_kms_key),
-    CHOICE("object_lock_mode", object_lock_mode, lock_modes),
+    TEXT("url", settings.url, REQUIRED),
+    TEXT("region", settings.region),
+    TEXT("endpoint", settings.endpoint),
+    BOOLEAN("virtual_host", settings.virtual_host),
+    TEXT("storage_class", settings.storage_class),
+    TEXT("acl", settings.acl),
+    CHOICE("sse", settings.sse, sse_modes),
+    TEXT("sse_kms_key", settings.sse_kms_key),
+    CHOICE("object_lock_mode", settings.object_lock_mode, lock_modes),
     NUMBER("object_lock_days", object_lock_days, 1, 36500, 0),
     TEXT("subject_keys_url", subject_keys_url),
-    BOOLEAN("checksum_sha256", checksum_sha256),
-    BOOLEAN("soft_delete_disabled", soft_delete_disabled, HIGHER),
+    BOOLEAN("checksum_sha256", settings.checksum_sha256),
+    BOOLEAN("soft_delete_disabled", settings.soft_delete_disabled, HIGHER),
     {0}};
 #undef OWNER
 

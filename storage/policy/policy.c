@@ -133,6 +133,12 @@ int sr_policy_load(const struct sr_config_source *source, struct sr_policy *ret,
     if (backup != NULL && backup->full_times_count == 0 && backup->full_interval_ms == 0) {
         backup->full_interval_ms = 86400000 / 5;
     }
+    /* The policy states the regions once, but each target checks its bucket against them. */
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        struct sr_target_config *settings = &backup->targets[i].settings;
+        settings->allowed_regions = (const char *const *)backup->allowed_regions;
+        settings->allowed_regions_count = backup->allowed_regions_count;
+    }
     return validate(source, ret, err);
 }
 

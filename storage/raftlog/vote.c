@@ -4,6 +4,15 @@
  * newest and oldest segment. Its two one-sector slots are written alternately, so the previous
  * state always survives. Sector writes are atomic, so a slot that is neither valid nor all zeros is
  * corrupt.
+ *
+ * A node that forgot its vote could vote twice in a term, and elect two leaders (Raft thesis,
+ * section 3.8). So a corrupt slot is an error even if the other is valid: it may have been the
+ * later one. The segment numbers reveal a missing file at either end of the log. A *finding*
+ * records that this disk has lost entries, and restricts the node's vote until it has them again.
+ *
+ * The file is overwritten in place, so that a vote takes one sync, and needs no free space unless
+ * the file system copies on write. vote_mutex is held through each write, because votes, new
+ * segments, and releases come from different threads.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,9 +25,11 @@
 #include "proto/file_names.h"
 #include "storage/raftlog/internal.h"
 
-#define NAME            SR_FILE_VOTE
-#define FILE_BYTES      ((size_t)2 * SR_RAFTLOG_SECTOR)
-#define HEADER_BYTES    (SR_RAFTLOG_PREAMBLE_BYTES + 16)
+#define NAME       SR_FILE_VOTE
+#define FILE_BYTES ((size_t)2 * SR_RAFTLOG_SECTOR)
+/* The preamble, the sequence, and the nonce counter, which are authenticated but not encrypted. */
+#define HEADER_BYTES (SR_RAFTLOG_PREAMBLE_BYTES + 16)
+/* Seven integers of 8 bytes. */
 #define ENCRYPTED_BYTES 56
 #define SLOT_BYTES      (HEADER_BYTES + ENCRYPTED_BYTES + SR_AEAD_TAG_BYTES)
 
@@ -33,12 +44,15 @@ static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_r
     if (sr_raftlog_is_zero(slot, SR_RAFTLOG_SECTOR)) {
         return SR_OK;
     }
+    /* Each slot has its own preamble, from which its key is derived, because different processes
+     * may have written the two. */
     SR_TRY(sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_VOTE, slot, &aead, err));
     int status =
         sr_aead_decrypt(aead, SR_DOMAIN_VOTE, sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES + 8),
                         slot, HEADER_BYTES, slot + HEADER_BYTES, ENCRYPTED_BYTES, plain, err);
     sr_aead_free(aead);
     SR_TRY(status);
+    /* The tag does not cover the padding, so corruption there would otherwise go unnoticed. */
     if (!sr_raftlog_is_zero(slot + SLOT_BYTES, SR_RAFTLOG_SECTOR - SLOT_BYTES)) {
         return sr_err_set(err, SR_CORRUPT, "nonzero padding");
     }
@@ -54,7 +68,9 @@ static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_r
 }
 
 /* Reads both slots and returns the later one. The other must have the preceding sequence, and each
- * must be in the slot that its sequence implies. */
+ * must be in the slot that its sequence implies. Anything else shows a slot that was erased, moved,
+ * or replaced with an old copy. An earlier state of the entire file passes this check. Open detects
+ * that if the log has a later term or segment than the file. */
 static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_raftlog_vote *ret,
                        struct sr_err *err)
 {
@@ -78,12 +94,15 @@ static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_ra
 
 int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err *err)
 {
+    /* The extra byte reveals a file that is too long. */
     uint8_t file[FILE_BYTES + 1];
 
     *ret_found = false;
     memset(&log->vote, 0, sizeof(log->vote));
     log->vote_fd = openat(log->dir_fd, NAME, O_RDWR | O_CLOEXEC);
     if (log->vote_fd < 0) {
+        /* A new log has no vote file. Open distinguishes that from a lost one by whether segments
+         * or a manifest exist. */
         return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open " NAME);
     }
     /* A crashed process may have written a vote without syncing it. The vote may then exist only in
@@ -97,6 +116,8 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
     }
     *ret_found = true;
     if ((size_t)size != FILE_BYTES) {
+        /* Treating this file as missing cannot hide a lost vote, because open rejects a missing
+         * vote file if any segment exists. */
         if ((size_t)size < FILE_BYTES && sr_raftlog_is_zero(file, (size_t)size)) {
             *ret_found = false; /* its creation was interrupted */
             close(log->vote_fd);
@@ -110,6 +131,9 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
     return SR_OK;
 }
 
+/* Checks that the next start would find the write with @sequence. Writes through the descriptor
+ * still succeed after the file is deleted or replaced, so the node would not notice that
+ * otherwise. */
 int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err)
 {
     uint8_t file[FILE_BYTES + 1];
@@ -125,6 +149,7 @@ int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_
                           (long long)size, FILE_BYTES);
     }
     SR_TRY_PREFIX(choose_slot(log, file, &stored, err), err, "vote file");
+    /* A higher sequence is normal, because the caller need not hold the mutex. */
     if (stored.sequence < sequence) {
         return sr_err_set(err, SR_CORRUPT, "vote file: it was overwritten with an older copy");
     }
@@ -135,15 +160,21 @@ int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err)
 {
     static const uint8_t zeros[FILE_BYTES];
     sr_check(log->vote_fd < 0);
+    /* There is no O_EXCL, because an interrupted creation may have left a short file. */
     log->vote_fd = openat(log->dir_fd, NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (log->vote_fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "create " NAME);
     }
+    /* Allocate both slots now, so that no later write changes the size. */
     SR_TRY(sr_raftlog_write_file(log, log->vote_fd, zeros, sizeof(zeros), 0, NAME, err));
     SR_TRY(sr_raftlog_sync_file(log, log->vote_fd, NAME, err));
+    /* The name must be durable before the first segment is created, because open rejects segments
+     * without a vote file. */
     return sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
 }
 
+/* Each process derives a new key, because it cannot know which nonces an interrupted write has
+ * used. */
 int sr_raftlog_vote_start(struct sr_raftlog *log, struct sr_err *err)
 {
     sr_check(log->vote_aead == NULL);
@@ -153,9 +184,11 @@ int sr_raftlog_vote_start(struct sr_raftlog *log, struct sr_err *err)
 
 int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
 {
-    sr_check(log->vote_fd >= 0); /* loaded or created */
+    sr_check(log->vote_aead != NULL); /* sr_raftlog_vote_start has run */
+    sr_check(log->vote_fd >= 0);      /* loaded or created */
     uint8_t slot[SR_RAFTLOG_SECTOR] = {0};
     uint8_t plain[ENCRYPTED_BYTES];
+    /* Two copies of a resumed virtual machine would otherwise use the same nonce. */
     sr_aead_randomize(log->vote_aead);
     uint64_t counter = sr_aead_next_counter(log->vote_aead);
 
@@ -175,13 +208,22 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     int status = sr_raftlog_write_file(log, log->vote_fd, slot, sizeof(slot),
                                        log->vote.sequence % 2 * SR_RAFTLOG_SECTOR, NAME, err);
     if (status != SR_OK) {
-        return sr_raftlog_fail(log, err); /* the file already has its full size */
+        /* Even a lack of space is fatal. The sequence in memory has advanced, so the next write
+         * would replace the latest slot, and leave two sequences that open rejects as
+         * nonconsecutive. */
+        return sr_raftlog_fail(log, err);
     }
     SR_TRY(sr_raftlog_sync_file(log, log->vote_fd, NAME, err));
+    /* Only from now on may entries of this term be written, because open takes an entry of a later
+     * term as evidence of an outdated vote file. The thread that appends checks this atomic copy,
+     * so that it need not wait for vote_mutex. */
     atomic_store(&log->durable_term, log->vote.term);
     return SR_OK;
 }
 
+/* Rewrites the file after a rotation of the node's data key, so that the retired key can be
+ * destroyed. A crash between the two writes is harmless, because each slot names its key, and the
+ * retired one is kept until this has succeeded. */
 int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
 {
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
@@ -192,6 +234,7 @@ int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
     log->vote_aead = aead;
     memcpy(log->vote_preamble, preamble, sizeof(preamble));
     int status = SR_OK;
+    /* Open decrypts both slots, so the older one must not need the retired key either. */
     for (int slot = 0; slot < 2 && status == SR_OK; slot++) {
         status = sr_raftlog_vote_store(log, err);
     }
@@ -199,10 +242,12 @@ int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
     return status;
 }
 
-/* Locks the vote for an update by the consensus loop, whose wait for the disk is monitored. */
+/* Locks the vote for an update by the consensus loop, which blocks until commit_update returns. A
+ * hung disk returns no error, so another thread watches vote_since_ns. */
 static int begin_update(struct sr_raftlog *log, struct sr_err *err)
 {
     SR_TRY(sr_raftlog_usable(log, err));
+    /* The time starts before the lock, whose holder may be the one that is stuck on the disk. */
     atomic_store(&log->vote_since_ns, sr_clock_monotonic_ns());
     sr_raftlog_lock(&log->vote_mutex);
     return SR_OK;
@@ -220,6 +265,8 @@ int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_fo
                         struct sr_err *err)
 {
     SR_TRY(begin_update(log, err));
+    /* Returning to an earlier term would forget the vote in this one, and the next open would
+     * reject any entries of this term. */
     sr_check(term >= log->vote.term);
     log->vote.term = term;
     log->vote.voted_for = voted_for;

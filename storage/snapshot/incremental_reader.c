@@ -11,11 +11,11 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/lmdb/event_reader.h"
-#include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental_format.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/requests.h"
+#include "storage/snapshot/stream_reader.h"
 #include "storage/state/system_records.h"
 
 enum step {
@@ -30,10 +30,8 @@ enum step {
 };
 
 struct sr_incremental_reader {
-    struct sr_store *store;
+    struct sr_stream_reader stream;
     uint64_t cluster_id; /* written to the header */
-    struct sr_pin pin;
-    bool pinned;
     struct sr_incremental_info info;
     uint64_t request_end;
     struct sr_audit_span audit_log;
@@ -47,8 +45,6 @@ struct sr_incremental_reader {
     struct sr_buf control_rows; /* read at open */
     size_t control_offset;      /* of the next one */
     bool exhausted;             /* no more versions */
-    struct sr_snapshot_position position;
-    struct sr_buf chunk;
 };
 
 /* A compaction removes only versions that are older than its target revision and not newer than the
@@ -119,18 +115,18 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
                : SR_OK;
 }
 
-static int pin_and_load(struct sr_incremental_reader *reader, struct sr_incremental_bounds bounds,
-                        struct sr_err *err)
+static const struct sr_stream_type stream_type; /* defined below, after its functions */
+
+static int pin_and_load(struct sr_store *store, struct sr_incremental_reader *reader,
+                        struct sr_incremental_bounds bounds, struct sr_err *err)
 {
-    struct sr_store *store = reader->store;
     const struct sr_incremental_info *info = &reader->info;
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_pin_begin(store, &reader->pin, err));
-    reader->pinned = true;
+    SR_TRY(sr_stream_reader_open(&reader->stream, &stream_type, store, err));
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(load_state(reader, view, bounds, err));
     SR_TRY(sr_snapshot_requests_find(store, view, info->since, info->until,
-                                     &reader->position.request, &reader->request_end, err));
+                                     &reader->stream.position.request, &reader->request_end, err));
     return sr_snapshot_leases_read_since(view, info->since, &reader->leases, err);
 }
 
@@ -140,18 +136,17 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
     struct sr_incremental_reader *reader = sr_zalloc(sizeof(*reader));
     struct sr_incremental_info *info = &reader->info;
 
-    reader->store = store;
     reader->audit_after = bounds.audit_since;
     reader->cluster_id = store->options.cluster_id;
     info->since = bounds.since > 0 ? bounds.since : 0;
-    int status = pin_and_load(reader, bounds, err);
+    int status = pin_and_load(store, reader, bounds, err);
     if (status != SR_OK) {
         sr_incremental_reader_close(reader);
         status = sr_err_prefix(err, "read incremental backup since revision %lld",
                                (long long)bounds.since);
         return sr_store_fail_if_corrupt(store, status, err);
     }
-    reader->position.revision = info->since + 1;
+    reader->stream.position.revision = info->since + 1;
     *ret = reader;
     return SR_OK;
 }
@@ -161,10 +156,7 @@ void sr_incremental_reader_close(struct sr_incremental_reader *reader)
     if (reader == NULL) {
         return;
     }
-    if (reader->pinned) {
-        sr_pin_end(reader->store, &reader->pin);
-    }
-    sr_buf_wipe(&reader->chunk);
+    sr_stream_reader_close(&reader->stream);
     sr_buf_close(&reader->leases);
     sr_buf_wipe(&reader->control_rows);
     sr_buf_wipe(&reader->audit_record);
@@ -184,9 +176,6 @@ void sr_incremental_reader_info(const struct sr_incremental_reader *reader,
 {
     *ret = reader->info;
 }
-
-/* Maximum number of events read through one view. */
-#define BATCH_EVENTS 20000
 
 /* Whether @version comes directly after @position, with no revision missing in between. */
 static bool follows(const struct sr_snapshot_position *position, const struct sr_version *version)
@@ -211,12 +200,12 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
                           "events are missing after revision %lld, sub-revision %u",
                           (long long)after->revision, (unsigned)after->sub);
     }
-    if (reader->chunk.size > 1 &&
-        reader->chunk.size + sr_snapshot_version_bytes(&version) > SR_SNAPSHOT_CHUNK_FILL) {
+    if (reader->stream.chunk.size > 1 &&
+        reader->stream.chunk.size + sr_snapshot_version_bytes(&version) > SR_SNAPSHOT_CHUNK_FILL) {
         *ret_full = true;
         return SR_OK;
     }
-    sr_snapshot_version_pack(&version, &reader->chunk);
+    sr_snapshot_version_pack(&version, &reader->stream.chunk);
     after->revision = event->version.mod_revision;
     after->sub = event->version.sub + 1;
     after->versions++;
@@ -232,11 +221,11 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
     int64_t last = reader->info.until;
     struct sr_event event;
 
-    if (reader->chunk.size == 0) {
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
+    if (reader->stream.chunk.size == 0) {
+        sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_VERSIONS);
     }
     bool is_full = false;
-    for (unsigned i = 0; i < BATCH_EVENTS && !is_full; i++) {
+    for (unsigned i = 0; i < SR_STREAM_BATCH_EVENTS && !is_full; i++) {
         int status = sr_event_read(&events, after->revision, after->sub, &event, err);
         reader->exhausted =
             status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last);
@@ -252,28 +241,17 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
 }
 
 /* Continues the chunk with one view. SR_AGAIN: it is incomplete. */
-static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
-                      struct sr_err *err)
+static int fill_batch(struct sr_stream_reader *stream, struct sr_view *view,
+                      struct sr_snapshot_position *after, struct sr_err *err)
 {
-    struct sr_store *store = reader->store;
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_view_open(store, &view, err));
-    if (sr_pin_is_expired(store, &reader->pin)) {
-        return sr_err_set(err, SR_REJECTED,
-                          "read canceled because it blocked compaction for too long or the disk "
-                          "is full; restart it");
-    }
+    struct sr_incremental_reader *reader =
+        sr_container(stream, struct sr_incremental_reader, stream);
     if (reader->step == STEP_AUDIT) {
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
-        return sr_audit_read(view, &reader->info.audit, &reader->audit_after, &reader->chunk, err);
+        sr_buf_append_u8(&stream->chunk, SR_SNAPSHOT_AUDIT);
+        return sr_audit_read(view, &reader->info.audit, &reader->audit_after, &stream->chunk, err);
     }
     if (reader->step == STEP_REQUESTS) {
-        uint64_t first = after->request;
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_REQUESTS);
-        SR_TRY(sr_snapshot_requests_add(store, view, &after->request, reader->request_end,
-                                        &reader->chunk, err));
-        after->requests += after->request - first;
-        return SR_OK;
+        return sr_stream_fill_requests(stream, view, reader->request_end, after, err);
     }
     return fill_versions(reader, view, after, err);
 }
@@ -295,13 +273,13 @@ static void fill_header(struct sr_incremental_reader *reader)
     /* The published state can decompress all flushed values. Earlier backups have an older one. */
     SR_AUTO_PTR(sr_system_record_unref)
     struct sr_system_record *record =
-        sr_system_record_published(reader->store, SR_SYSTEM_DICTIONARIES);
+        sr_system_record_published(reader->stream.store, SR_SYSTEM_DICTIONARIES);
     const Strongroom__V1__DictionaryState *state = record != NULL ? record->message : NULL;
     if (state != NULL && state->revision >= reader->info.since) {
         header.has_dictionaries = true;
         header.dictionaries = (struct sr_bytes){record->packed, record->size};
     }
-    sr_incremental_header_pack(&header, &reader->chunk);
+    sr_incremental_header_pack(&header, &reader->stream.chunk);
 }
 
 static void fill_control_rows(struct sr_incremental_reader *reader)
@@ -309,24 +287,22 @@ static void fill_control_rows(struct sr_incremental_reader *reader)
     struct sr_bytes left = {reader->control_rows.data + reader->control_offset,
                             reader->control_rows.size - reader->control_offset};
     size_t size = sr_control_fill(left, SR_SNAPSHOT_CHUNK_FILL);
-    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_CONTROL);
-    sr_buf_append(&reader->chunk, left.data, size);
+    sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_CONTROL);
+    sr_buf_append(&reader->stream.chunk, left.data, size);
     reader->control_offset += size;
 }
 
 static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                      struct sr_err *err)
 {
-    int status = SR_OK;
-
-    sr_buf_clear(&reader->chunk);
+    sr_buf_clear(&reader->stream.chunk);
     switch (reader->step) {
     case STEP_HEADER:
         fill_header(reader);
         return SR_OK;
     case STEP_LEASES:
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
-        sr_snapshot_leases_pack(&reader->leases, reader->lease, &reader->chunk);
+        sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_LEASES);
+        sr_snapshot_leases_pack(&reader->leases, reader->lease, &reader->stream.chunk);
         reader->lease += SR_SNAPSHOT_LEASES_PER_CHUNK;
         return SR_OK;
     case STEP_CONTROL:
@@ -335,12 +311,9 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
     case STEP_AUDIT:
     case STEP_VERSIONS:
     case STEP_REQUESTS:
-        do {
-            status = fill_batch(reader, after, err);
-        } while (status == SR_AGAIN);
-        return status;
+        return sr_stream_fill_from_views(&reader->stream, after, err);
     default:
-        sr_snapshot_trailer_pack(after, &reader->chunk);
+        sr_snapshot_trailer_pack(after, &reader->stream.chunk);
         return SR_OK;
     }
 }
@@ -376,57 +349,31 @@ static void advance_step(struct sr_incremental_reader *reader,
 }
 
 /* If the last chunk was exactly full, no version may be left for this one. */
-static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
+static int fill_chunk(struct sr_stream_reader *stream, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
+    struct sr_incremental_reader *reader =
+        sr_container(stream, struct sr_incremental_reader, stream);
     for (;;) {
         SR_TRY(fill_step(reader, after, err));
-        if (reader->chunk.size > 1) {
+        if (stream->chunk.size > 1) {
             return SR_OK;
         }
         advance_step(reader, after);
     }
 }
 
-static int read_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
-                      struct sr_bytes *ret, struct sr_err *err)
-{
-    SR_TRY(fill_chunk(reader, after, err));
-    *ret = sr_buf_bytes(&reader->chunk);
-    return sr_snapshot_content_add(after->content, after->chunk, *ret, err);
-}
-
-/* An I/O or authentication error fails the entire store. */
-static int report_failure(struct sr_incremental_reader *reader, struct sr_err *local,
-                          struct sr_err *err)
-{
-    if (err != NULL) {
-        *err = *local;
-    }
-    return local->status == SR_REJECTED ? SR_REJECTED : sr_store_fail(reader->store, local);
-}
+static const struct sr_stream_type stream_type = {
+    .name = "incremental backup", .fill_chunk = fill_chunk, .fill_batch = fill_batch};
 
 int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
                                struct sr_err *err)
 {
-    struct sr_snapshot_position after = reader->position;
-    struct sr_err local = {0};
-
     if (reader->step == STEP_END) {
         return SR_NOT_FOUND;
     }
-    if (read_chunk(reader, &after, &ret->data, &local) != SR_OK) {
-        (void)sr_err_prefix(&local, "read incremental backup: chunk %llu",
-                            (unsigned long long)after.chunk);
-        return report_failure(reader, &local, err);
-    }
-    memcpy(ret->content, after.content, sizeof(ret->content));
-    ret->number = after.chunk;
-    after.chunk++;
-    after.bytes += ret->data.size;
-    sr_pin_extend(reader->store, &reader->pin, ret->data.size);
-    reader->position = after;
-    advance_step(reader, &after);
+    SR_TRY(sr_stream_reader_next(&reader->stream, ret, err));
+    advance_step(reader, &reader->stream.position);
     ret->last = reader->step == STEP_END;
     return SR_OK;
 }

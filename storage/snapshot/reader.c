@@ -19,18 +19,16 @@
 #include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/event_reader.h"
-#include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/requests.h"
+#include "storage/snapshot/stream_reader.h"
 #include "storage/state/system_records.h"
 
 _Static_assert(SR_SUBJECT_PAGE_BYTES_MAX < SR_SNAPSHOT_CHUNK_BYTES_MAX, "a page is one chunk");
 
 struct sr_snapshot_reader {
-    struct sr_store *store;
-    struct sr_pin pin;
-    bool pinned;
+    struct sr_stream_reader stream;
     struct sr_subjects_pin subjects_pin; /* held until their chunks are read */
     bool is_backup;                      /* omit cluster-local data */
     uint64_t cluster_id;
@@ -43,9 +41,7 @@ struct sr_snapshot_reader {
     struct sr_buf leases;       /* all at the point, since later flushes delete revoked ones */
     struct sr_buf control_rows; /* likewise, since later flushes replace them */
     struct sr_buf control_ends; /* for each chunk of those: the offset u64 of its end */
-    struct sr_snapshot_position position;
     struct sr_snapshot_info info;
-    struct sr_buf chunk;
     int64_t last; /* revision of the last version in it, without those left out */
 };
 
@@ -93,7 +89,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
 {
     SR_AUTO(close_system_records) struct system_records system_records = {0};
     SR_TRY(read_system_records(reader, view, &system_records, err));
-    SR_TRY(sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
+    SR_TRY(sr_snapshot_requests_retained(reader->stream.store, view, &reader->state.requests,
                                          &reader->request_first, &reader->request_count, err));
     SR_TRY(sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err));
     SR_TRY(read_control_rows(reader, view, err));
@@ -134,20 +130,21 @@ static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, s
         reader->state.subjects = (struct sr_subjects_point){0};
     }
     int status = make_header(reader, view, err);
-    reader->position.request = reader->request_first;
+    reader->stream.position.request = reader->request_first;
     reader->info.index = reader->state.applied_index;
     reader->info.term = reader->state.term;
     reader->info.revision = reader->state.revision;
-    reader->info.bytes = (uint64_t)sr_gauge_read(&reader->store->metrics.in_use_bytes);
+    reader->info.bytes = (uint64_t)sr_gauge_read(&reader->stream.store->metrics.in_use_bytes);
     return status;
 }
+
+static const struct sr_stream_type stream_type; /* defined below, after its functions */
 
 static int pin_and_load(struct sr_store *store, struct sr_snapshot_reader *reader,
                         struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_pin_begin(store, &reader->pin, err));
-    reader->pinned = true;
+    SR_TRY(sr_stream_reader_open(&reader->stream, &stream_type, store, err));
     if (!reader->is_backup) {
         sr_subjects_pin(store->subjects, &reader->subjects_pin);
     }
@@ -160,7 +157,6 @@ static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_back
 {
     struct sr_snapshot_reader *reader = sr_zalloc(sizeof(*reader));
 
-    reader->store = store;
     reader->is_backup = is_backup;
     reader->cluster_id = cluster_id;
     int status = pin_and_load(store, reader, err);
@@ -190,11 +186,8 @@ void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
     if (reader == NULL) {
         return;
     }
-    if (reader->pinned) {
-        sr_pin_end(reader->store, &reader->pin);
-    }
+    sr_stream_reader_close(&reader->stream);
     sr_subjects_unpin(&reader->subjects_pin);
-    sr_buf_wipe(&reader->chunk);
     sr_buf_wipe(&reader->header);
     sr_buf_close(&reader->leases);
     sr_buf_wipe(&reader->control_rows);
@@ -221,7 +214,7 @@ int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
                             const struct sr_snapshot_position *position, struct sr_err *err)
 {
     if (position->chunk == 0) {
-        reader->position = (struct sr_snapshot_position){.request = reader->request_first};
+        reader->stream.position = (struct sr_snapshot_position){.request = reader->request_first};
         return SR_OK;
     }
     /* Validate the position, because it comes from another node. A nonexistent request would later
@@ -234,25 +227,8 @@ int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
         position->request - reader->request_first - position->requests > audit_max) {
         return sr_err_set(err, SR_NOT_FOUND, "the position belongs to a different snapshot");
     }
-    reader->position = *position;
+    reader->stream.position = *position;
     return SR_OK;
-}
-
-/* Maximum number of events read through one view. */
-#define BATCH_EVENTS 20000
-
-static int fill_requests(struct sr_snapshot_reader *reader, struct sr_view *view,
-                         struct sr_snapshot_position *after, struct sr_err *err)
-{
-    uint64_t first = after->request;
-    int status;
-
-    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_REQUESTS);
-    status = sr_snapshot_requests_add(reader->store, view, &after->request,
-                                      reader->request_first + reader->request_count, &reader->chunk,
-                                      err);
-    after->requests += after->request - first;
-    return status;
 }
 
 /* Returns the last audit entry before @position, which is past all requests. */
@@ -269,8 +245,8 @@ static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
     uint64_t before = audit_before(reader, after);
     uint64_t last = before;
 
-    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
-    int status = sr_audit_read(view, &reader->state.audit, &last, &reader->chunk, err);
+    sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_AUDIT);
+    int status = sr_audit_read(view, &reader->state.audit, &last, &reader->stream.chunk, err);
     after->request += last - before;
     return status;
 }
@@ -278,7 +254,7 @@ static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
 static bool ends_before(const struct sr_snapshot_reader *reader,
                         const struct sr_snapshot_version *version, int64_t last)
 {
-    size_t size = reader->chunk.size;
+    size_t size = reader->stream.chunk.size;
 
     if (size <= 1) {
         return false;
@@ -305,7 +281,7 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
             *ret_full = true;
             return SR_OK;
         }
-        sr_snapshot_version_pack(&version, &reader->chunk);
+        sr_snapshot_version_pack(&version, &reader->stream.chunk);
         reader->last = event->version.mod_revision;
         after->versions++;
     }
@@ -323,7 +299,7 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
     struct sr_event event;
 
     bool is_full = false;
-    for (unsigned i = 0; i < BATCH_EVENTS && !is_full; i++) {
+    for (unsigned i = 0; i < SR_STREAM_BATCH_EVENTS && !is_full; i++) {
         int status = sr_event_read(&events, after->revision, after->sub, &event, err);
         if (status == SR_NOT_FOUND ||
             (status == SR_OK && event.version.mod_revision > reader->state.revision)) {
@@ -335,31 +311,20 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
     return is_full ? SR_OK : SR_AGAIN;
 }
 
-static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err)
-{
-    return sr_pin_is_expired(reader->store, &reader->pin)
-               ? sr_err_set(err, SR_REJECTED,
-                            "read canceled because it blocked compaction for too long or the disk "
-                            "is full; restart it")
-               : SR_OK;
-}
-
 /* Continues the chunk with one view. SR_AGAIN: it is incomplete. */
-static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
-                      struct sr_err *err)
+static int fill_batch(struct sr_stream_reader *stream, struct sr_view *view,
+                      struct sr_snapshot_position *after, struct sr_err *err)
 {
-    struct sr_store *store = reader->store;
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    SR_TRY(sr_view_open(store, &view, err));
-    SR_TRY(check_pin(reader, err));
+    struct sr_snapshot_reader *reader = sr_container(stream, struct sr_snapshot_reader, stream);
     if (after->requests < reader->request_count) {
-        return fill_requests(reader, view, after, err);
+        return sr_stream_fill_requests(stream, view, reader->request_first + reader->request_count,
+                                       after, err);
     }
     if (audit_before(reader, after) < reader->state.audit.head.number) {
         return fill_audit(reader, view, after, err);
     }
-    if (reader->chunk.size == 0) {
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
+    if (stream->chunk.size == 0) {
+        sr_buf_append_u8(&stream->chunk, SR_SNAPSHOT_VERSIONS);
     }
     return fill_versions(reader, view, after, err);
 }
@@ -369,96 +334,64 @@ static void fill_control_rows(struct sr_snapshot_reader *reader, uint64_t number
 {
     const uint8_t *ends = reader->control_ends.data;
     size_t start = number == 0 ? 0 : sr_get_u64(ends + 8 * (number - 1));
-    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_CONTROL);
-    sr_buf_append(&reader->chunk, reader->control_rows.data + start,
+    sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_CONTROL);
+    sr_buf_append(&reader->stream.chunk, reader->control_rows.data + start,
                   sr_get_u64(ends + 8 * number) - start);
 }
 
-static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
+static int fill_chunk(struct sr_stream_reader *stream, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
-    if (reader->chunk.size > 0 && reader->chunk.data[0] == SR_SNAPSHOT_SUBJECTS) {
-        sr_buf_wipe(&reader->chunk);
+    struct sr_snapshot_reader *reader = sr_container(stream, struct sr_snapshot_reader, stream);
+    if (stream->chunk.size > 0 && stream->chunk.data[0] == SR_SNAPSHOT_SUBJECTS) {
+        sr_buf_wipe(&stream->chunk);
     }
-    sr_buf_clear(&reader->chunk);
+    sr_buf_clear(&stream->chunk);
     if (after->chunk == 0) {
-        sr_buf_append(&reader->chunk, reader->header.data, reader->header.size);
+        sr_buf_append(&stream->chunk, reader->header.data, reader->header.size);
         return SR_OK;
     }
     uint64_t lease_chunks = sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease));
     if (after->chunk <= lease_chunks) {
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
+        sr_buf_append_u8(&stream->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&reader->leases, (after->chunk - 1) * SR_SNAPSHOT_LEASES_PER_CHUNK,
-                                &reader->chunk);
-        return check_pin(reader, err);
+                                &stream->chunk);
+        return sr_stream_check_pin(stream, err);
     }
     uint64_t control_chunks = reader->control_ends.size / 8;
     if (after->chunk <= lease_chunks + control_chunks) {
         fill_control_rows(reader, after->chunk - 1 - lease_chunks);
-        return check_pin(reader, err);
+        return sr_stream_check_pin(stream, err);
     }
     struct sr_subjects_point point = reader->state.subjects;
     uint64_t part = after->chunk - 1 - lease_chunks - control_chunks;
     if (point.epoch > 0 && part <= sr_subjects_pages(point)) {
-        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
-        return sr_subjects_pack(reader->store->subjects, point, (uint32_t)part, &reader->chunk,
+        sr_buf_append_u8(&stream->chunk, SR_SNAPSHOT_SUBJECTS);
+        return sr_subjects_pack(stream->store->subjects, point, (uint32_t)part, &stream->chunk,
                                 err);
     }
     sr_subjects_unpin(&reader->subjects_pin);
-    int status = SR_OK;
-    do {
-        status = fill_batch(reader, after, err);
-    } while (status == SR_AGAIN);
-    SR_TRY(status);
-    if (reader->chunk.size == 1) { /* no more versions */
-        sr_buf_clear(&reader->chunk);
-        sr_snapshot_trailer_pack(after, &reader->chunk);
+    SR_TRY(sr_stream_fill_from_views(stream, after, err));
+    if (stream->chunk.size == 1) { /* no more versions */
+        sr_buf_clear(&stream->chunk);
+        sr_snapshot_trailer_pack(after, &stream->chunk);
         after->revision = SR_SNAPSHOT_END;
     }
     return SR_OK;
 }
 
-static int read_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
-                      struct sr_bytes *ret, struct sr_err *err)
-{
-    SR_TRY(fill_chunk(reader, after, err));
-    *ret = sr_buf_bytes(&reader->chunk);
-    return sr_snapshot_content_add(after->content, after->chunk, *ret, err);
-}
-
-/* An I/O or authentication error fails the entire store. */
-static int report_failure(struct sr_snapshot_reader *reader, struct sr_err *local,
-                          struct sr_err *err)
-{
-    if (err != NULL) {
-        *err = *local;
-    }
-    if (local->status == SR_REJECTED) {
-        return SR_REJECTED;
-    }
-    return sr_store_fail(reader->store, local);
-}
+static const struct sr_stream_type stream_type = {
+    .name = "snapshot", .fill_chunk = fill_chunk, .fill_batch = fill_batch};
 
 int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapshot_chunk *ret,
                             struct sr_err *err)
 {
-    struct sr_snapshot_position after = reader->position;
-    struct sr_err local = {0};
-
-    if (after.revision == SR_SNAPSHOT_END) {
+    struct sr_snapshot_position *position = &reader->stream.position;
+    if (position->revision == SR_SNAPSHOT_END) {
         return SR_NOT_FOUND;
     }
-    if (read_chunk(reader, &after, &ret->data, &local) != SR_OK) {
-        (void)sr_err_prefix(&local, "read snapshot: chunk %llu", (unsigned long long)after.chunk);
-        return report_failure(reader, &local, err);
-    }
-    memcpy(ret->content, after.content, sizeof(ret->content));
-    memcpy(after.id, reader->info.id, sizeof(after.id));
-    ret->number = after.chunk;
-    ret->last = after.revision == SR_SNAPSHOT_END;
-    after.chunk++;
-    after.bytes += ret->data.size;
-    sr_pin_extend(reader->store, &reader->pin, ret->data.size);
-    reader->position = after;
+    SR_TRY(sr_stream_reader_next(&reader->stream, ret, err));
+    memcpy(position->id, reader->info.id, sizeof(position->id));
+    ret->last = position->revision == SR_SNAPSHOT_END;
     return SR_OK;
 }

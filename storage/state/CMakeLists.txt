@@ -1,22 +1,34 @@
+# Each folder depends only on those listed above it, which tests/lint/layers checks.
 strongroom_library(sr_state
-    SOURCES auth/access.c auth/access_check.c apply.c audit/audit_apply.c audit/audit_offline.c
-        audit/audit_state.c audit/audit_sign.c backup/backup_command.c backup/catalog.c backup/remainder.c backup/successor.c
-        backup/backup_secret.c backup/catalog_query.c backup/backup_window.c backup/summary.c backup/used_targets.c
-        blob/blob_command.c blob/format.c blob/garbage.c blob/read.c blob/source.c
-        cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c
-        cluster/membership.c cluster/promotion.c kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c
-        lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c open.c system_records.c kv/range.c
-        kv/range_sort.c kv/response.c kv/revision.c history/author.c history/time_search.c
-        history/versions.c usage.c auth/sessions_command.c
+    SOURCES
+        range/range.c range/range_sort.c range/response.c
+        core/change.c core/cost.c
+        auth/access.c auth/access_check.c auth/key_ranges.c auth/protected_keys.c auth/users_lists.c auth/widening.c
+        pending/pending_list.c pending/validate.c
+        control/stamp.c control/values.c
+        policy/admission.c policy/identities.c policy/policy_state.c policy/retention_edit.c policy/safeguards.c
+        users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c
+        values/command_values.c values/dictionaries.c
+        subject/erasure_state.c subject/subject_command.c subject/subject_result.c
+        blob/format.c blob/garbage.c blob/read.c blob/source.c
+        cluster/cluster_command.c cluster/cluster_response.c cluster/membership.c cluster/membership_check.c
+        backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
+        backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
+        audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
         index/build.c index/extract.c index/find.c index/update.c
-        kv/cost.c kv/txn.c kv/txn_path.c kv/txn_read.c auth/users_command.c auth/users_lists.c
-        control/install.c control/install_command.c control/install_context.c control/install_policy.c control/install_purges.c
-        control/install_subjects.c control/install_users.c control/from_keys.c control/stamp.c control/values.c pending/pending_list.c policy/revocations.c policy/identities.c policy/identity_command.c
-        auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
-        erasure/due.c erasure/resolve.c erasure/legacy.c policy/hold_command.c policy/retention_edit.c erasure/grace_period.c erasure/sweep.c erasure/key_copies.c
-        erasure/subject_result.c erasure/subject_command.c kv/command_values.c
-        policy/dictionaries.c policy/discard.c policy/merge_action.c policy/policy_command.c policy/policy_effects.c policy/policy_state.c
-        policy/purge.c policy/admission.c policy/dictionary_command.c policy/index_command.c policy/pending_command.c
-        policy/purge_command.c policy/safeguards.c policy/settings_command.c policy/step.c
-        auth/protected_keys.c auth/reconcile.c auth/widening.c policy/access_command.c policy/declared.c policy/emergency.c
+        kv/blob_command.c kv/compare.c kv/revision.c kv/txn.c kv/txn_path.c kv/txn_read.c
+        watch/events.c
+        lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c
+        history/author.c history/purge.c history/time_search.c history/versions.c
+        erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
+        erasure/resolve.c erasure/sweep.c
+        policy_change/access_command.c policy_change/declared.c policy_change/dictionary_command.c
+        policy_change/discard.c policy_change/emergency.c policy_change/hold_command.c policy_change/identity_command.c
+        policy_change/index_command.c policy_change/merge_action.c policy_change/pending_command.c
+        policy_change/policy_command.c policy_change/policy_effects.c policy_change/purge_command.c
+        policy_change/revocations.c policy_change/settings_command.c policy_change/step.c
+        takeover/from_keys.c takeover/install.c takeover/install_command.c takeover/install_context.c
+        takeover/install_policy.c takeover/install_purges.c takeover/install_subjects.c takeover/install_users.c
+        takeover/promotion.c
+        apply.c entry.c execute.c open.c system_records.c usage.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies Raft log entries. Each command creates at most one revision. All changes of an entry
- * become visible at once, and only then are results delivered to clients.
+ * Applies committed Raft log entries to the store, on the apply thread. An entry is a batch of
+ * commands, such as puts, and each command of a client creates at most one revision. All changes of
+ * an entry are published to readers at once. Only then are the results delivered, so a client that
+ * has its result can read its write. Each command takes these steps, most of them in execute.c:
  *
  *    unpack ──► authorized? ──► duplicate? ──yes──► return the original result
  *                                   └──no──► alarm? ──no──► validate ──► execute ──► store result
@@ -11,8 +13,8 @@
  * Every node must reach the same state, so nothing here depends on a clock, random numbers, or the
  * node's identity. Request IDs expire by command timestamps; the clock only measures durations.
  *
- * Bytes that no version can unpack are skipped: all nodes agree that they change nothing, and no
- * client waits for them, because a node unpacks a command before proposing it. Bytes that a newer
+ * A command that no version can unpack is skipped: all nodes agree that it changes nothing, and no
+ * client waits for it, because a node unpacks a command before proposing it. Bytes that a newer
  * version may have written stop the node, because other nodes may apply them.
  */
 #include <string.h>
@@ -23,23 +25,26 @@
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/limits.h"
-#include "proto/put_command.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/audit/audit_apply.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/lease/lease_access.h"
+#include "storage/state/policy/policy_state.h"
 #include "storage/state/state.h"
+#include "storage/state/subject/erasure_state.h"
 #include "storage/state/usage.h"
 
-struct sr_apply_context *sr_apply_context_of(struct sr_store *store)
+struct sr_apply_context *sr_apply_context_new(void)
 {
-    if (store->apply_context == NULL) {
-        store->apply_context = sr_zalloc(sizeof(*store->apply_context));
-        store->apply_context->hash = sr_statehash_new();
-        store->apply_context->access = sr_access_new();
-        sr_arena_init(&store->apply_context->arena, SR_APPLY_UNPACK_BYTES_MAX);
-    }
-    return store->apply_context;
+    struct sr_apply_context *context = sr_zalloc(sizeof(*context));
+    sr_arena_init(&context->arena, SR_APPLY_UNPACK_BYTES_MAX);
+    context->hash = sr_statehash_new();
+    context->audit = sr_zalloc(sizeof(*context->audit));
+    context->patterns = sr_zalloc(sizeof(*context->patterns));
+    context->policy = sr_zalloc(sizeof(*context->policy));
+    context->access = sr_access_new();
+    return context;
 }
 
 static void drop_outcomes(struct sr_apply_context *context)
@@ -59,10 +64,14 @@ void sr_apply_context_free(struct sr_apply_context *context)
     drop_outcomes(context);
     sr_arena_close(&context->arena);
     sr_statehash_free(context->hash);
-    sr_policy_cache_close(&context->policy);
+    sr_policy_cache_close(context->policy);
     sr_access_free(context->access);
-    sr_audit_description_close(&context->audit.description);
-    sr_buf_wipe(&context->audit.builder.bytes);
+    sr_audit_description_close(&context->audit->description);
+    /* Audit entries name the keys of records, which can identify people. */
+    sr_buf_wipe(&context->audit->builder.bytes);
+    sr_free(context->audit);
+    sr_free(context->patterns);
+    sr_free(context->policy);
     sr_free(context->outcomes);
     sr_free(context);
 }
@@ -76,6 +85,8 @@ static void keep_outcome(struct sr_apply_context *context, const struct sr_outco
             sr_realloc(context->outcomes, context->outcome_capacity * sizeof(*outcome));
     }
     context->outcomes[context->outcome_count++] = *outcome;
+    /* All responses of an entry stay in memory until it is published, so they share one size
+     * limit. */
     context->body_bytes += outcome->body.size;
 }
 
@@ -84,9 +95,12 @@ static int execute_and_audit(struct sr_store *store, const Strongroom__Command *
                              struct sr_outcome *outcome, struct sr_err *err)
 {
     int status = sr_execute_once(store, command, wanted, outcome, err);
+    /* A rejected command counts too, because measuring its cost has taken time. */
     context->entry_cost += sr_cost_end(&context->cost);
     SR_TRY(status);
-    if (outcome->error != SR_API_ENTRY_FULL) { /* its node proposes it again */
+    /* The receiving node proposes a deferred command again, and that attempt gets the audit entry.
+     * Otherwise, one call would appear both as a failure and as a success. */
+    if (!sr_api_error_defers_command(outcome->error)) {
         SR_TRY(sr_audit_after(store, command, outcome->error, err));
     }
     return SR_OK;
@@ -97,25 +111,37 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
 {
     struct sr_apply_context *context = store->apply_context;
     const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    if (cluster != NULL &&
-        cluster->cached[SR_CLUSTER_FEATURE_LEVEL] > store->options.feature_level) {
+    /* The feature level is the version of the commands that the cluster may use. A node below it
+     * could apply them differently from the others, so it stops. Any command of the entry can raise
+     * the level, which is why this is checked for each. */
+    if (cluster != NULL && cluster->cached.feature_level > store->options.feature_level) {
         return sr_err_set(
             err, SR_FORMAT,
             "this node is limited to feature level %u, but the cluster's feature level is %u",
-            store->options.feature_level, cluster->cached[SR_CLUSTER_FEATURE_LEVEL]);
+            store->options.feature_level, cluster->cached.feature_level);
     }
+    /* Request IDs expire by the times in the log. By its own clock, each node would forget an ID at
+     * another entry, and only some would execute a late retry. */
     sr_requests_tick(store, command->wall_ms);
+    /* The client waits only on the node that proposed the command, which is its origin. The other
+     * nodes may omit the response, but change the state in the same way. */
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);
     struct sr_outcome outcome = {
         .origin = command->origin, .sequence = command->sequence, .term = term};
+    /* The space and time that the command uses are charged to its caller, so that one application
+     * cannot exhaust them for the others. The measurement includes the audit entry. */
     struct sr_usage usage = sr_usage_begin(store, command);
     sr_audit_before(store);
+    /* After expensive commands, the rest of the entry gets a small budget. That bounds the time and
+     * memory of one entry. A command that no longer fits is deferred to a later entry. */
     context->cost = sr_cost_begin(store, context->entry_cost);
+    /* Changes of users, grants, and the like record who made them, and when. */
     context->author = command->user == NULL
                           ? command->actor
                           : sr_author_of(command->actor, command->user, context->author_text);
     context->change_ms = command->wall_ms;
     int status = execute_and_audit(store, command, context, wanted, &outcome, err);
+    /* The text may be part of the command, which is about to be freed. */
     context->author = NULL;
     sr_usage_end(store, command, &usage, wanted);
     if (status == SR_OK && wanted) {
@@ -140,14 +166,12 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
 static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t term,
                         const struct sr_outcome_sink *sink, struct sr_err *err)
 {
-    struct sr_put_command put;
-    if (sr_put_command_unpack(packed, &put)) {
-        return apply_command(store, &put.command, term, sink, err);
-    }
     const Strongroom__Command *command =
         sr_command_unpack(&store->apply_context->arena, packed, err);
     int status = command == NULL ? err->status : apply_command(store, command, term, sink, err);
     sr_arena_reset(&store->apply_context->arena);
+    /* A committed entry cannot be removed. If malformed bytes were a failure, they would stop every
+     * node, and again at each start. */
     if (command == NULL && status == SR_INVALID) {
         sr_count(&store->metrics.apply_skipped, 1);
         return SR_OK;
@@ -159,28 +183,35 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
                        const struct sr_outcome_sink *sink, struct sr_err *err)
 {
     struct sr_batch_reader batch;
+    /* Unlike a malformed command, a malformed batch is not skipped. Nodes write the framing
+     * themselves, so an error in it is corruption, and skipping it could lose valid commands. */
     SR_TRY(sr_batch_open(&batch, data, size, err));
     SR_TRY(enter_term(store, batch.term, err));
+    /* Revisions get the leader's time. With the time in a command, the wrong clock of any node
+     * could move all later commit times, which never decrease. */
     store->entry_time_ms = batch.time_ms;
     store->apply_context->entry_cost = 0;
     struct sr_bytes packed;
     while (sr_batch_next(&batch, &packed)) {
         SR_TRY(apply_packed(store, packed, batch.term, sink, err));
     }
+    /* Audit entries are collected in a block. It must be stored before the log entry is published
+     * and flushed, or the changes could become durable without their audit entries. */
     return sr_audit_end_block(store, err);
 }
 
 /* An entry that stops halfway leaves a state that no other node has. So every error fails the store
- * here, even one that is harmless elsewhere. */
+ * here, even one that is harmless elsewhere. The results of the entry's earlier commands are
+ * dropped, because this node never publishes their changes. */
 static int fail_store(struct sr_store *store, uint64_t index, struct sr_err *local,
                       struct sr_err *err)
 {
-    if (store->apply_context != NULL) {
-        drop_outcomes(store->apply_context);
-    }
+    drop_outcomes(store->apply_context);
     (void)sr_err_prefix(local, "apply entry %llu", (unsigned long long)index);
+    /* sr_store_fail ignores the first three, because other callers can retry after them. A
+     * rejection gets here only through a bug, and must not be mistaken for a client's error. */
     if (local->status == SR_NO_SPACE || local->status == SR_LIMIT ||
-        local->status == SR_NOT_FOUND) {
+        local->status == SR_NOT_FOUND || local->status == SR_COMMAND_REJECTED) {
         local->status = SR_INTERNAL;
     }
     if (err != NULL) {
@@ -189,7 +220,9 @@ static int fail_store(struct sr_store *store, uint64_t index, struct sr_err *loc
     return sr_store_fail(store, local);
 }
 
-/* Whether @index is the next entry to apply. If not, *ret_status is what to return. */
+/* Whether @index is the next entry to apply. If not, *ret_status is what to return. An entry that
+ * the store already has is skipped, so that repeating it is harmless. A gap would lose commands,
+ * and is a bug of the caller. */
 static bool is_next(struct sr_store *store, uint64_t index, int *ret_status, struct sr_err *err)
 {
     *ret_status = sr_store_failure(store, err);
@@ -208,7 +241,8 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
         return status;
     }
     uint64_t start_ns = sr_clock_monotonic_ns();
-    struct sr_apply_context *context = sr_apply_context_of(store);
+    struct sr_apply_context *context = store->apply_context;
+    /* @err may be NULL, but rejections and the store's failure need a place for their error. */
     struct sr_err local = {0};
     /* The previous entry was published, and its results were delivered. */
     sr_check(context->outcome_count == 0 && store->published.applied_index + 1 == index);
@@ -216,6 +250,8 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
     if (status != SR_OK) {
         return fail_store(store, index, &local, err);
     }
+    /* The results need not wait for a flush. The entry is committed, so it is applied again if a
+     * crash loses its changes. */
     sr_store_publish(store, index);
     sr_histogram_observe(&store->metrics.apply_duration, sr_clock_monotonic_ns() - start_ns);
     for (size_t i = 0; i < context->outcome_count; i++) {
@@ -225,6 +261,8 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
     return SR_OK;
 }
 
+/* An entry without commands, such as a new leader's barrier, must still advance the applied index.
+ * Otherwise the next entry would look like a gap. */
 int sr_store_apply_empty(struct sr_store *store, uint64_t index, uint64_t term, struct sr_err *err)
 {
     struct sr_err local = {0};
@@ -250,10 +288,14 @@ int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_
     if (enter_term(store, term, &local) != SR_OK) {
         return fail_store(store, index, &local, err);
     }
+    /* The state has a field of fixed size for the configuration, which the copy must not
+     * overrun. */
     if (size == 0 || size > SR_CONFIGURATION_BYTES_MAX) {
         (void)sr_err_set(&local, SR_FORMAT, "invalid Raft configuration size %zu", size);
         return fail_store(store, index, &local, err);
     }
+    /* The store does not interpret the configuration. It keeps it for snapshots, whose receivers
+     * never see this entry. */
     store->apply.configuration_index = index;
     store->apply.configuration_size = (uint16_t)size;
     memcpy(store->apply.configuration, data, size);

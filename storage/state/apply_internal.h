@@ -1,47 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What applying an entry (apply.c) shares with executing its commands (execute.c).
+ * Declares what the top-level files of storage/state share. open.c creates the apply context, which
+ * is the apply thread's working memory. apply.c splits each Raft log entry into commands, and
+ * execute.c passes each command to its feature. These files depend on all features, so a feature
+ * must not include this header. It uses core/context.h instead.
  */
 #ifndef SR_STORAGE_STATE_APPLY_INTERNAL_H
 #define SR_STORAGE_STATE_APPLY_INTERNAL_H
 
-#include "base/alloc.h"
-#include "proto/author.h"
-#include "proto/command.h"
-#include "storage/mvcc/store_internal.h"
-#include "storage/state/audit/audit_apply.h"
-#include "storage/state/erasure/erasure_state.h"
-#include "storage/state/kv/cost.h"
-#include "storage/state/policy/policy_state.h"
+#include "storage/state/core/context.h"
 
-/* What the apply thread keeps between entries. */
-struct sr_apply_context {
-    struct sr_arena arena; /* one command, unpacked */
-    struct sr_statehash *hash;
-    struct sr_audit_context audit;
-    struct sr_subject_patterns patterns;
-    struct sr_policy_cache policy;
-    struct sr_access *access;    /* permissions at this point of the log */
-    struct sr_outcome *outcomes; /* the entry's wanted outcomes, held until it is visible */
-    size_t outcome_count;
-    size_t outcome_capacity;
-    size_t body_bytes;   /* of all of them */
-    struct sr_cost cost; /* of the current command */
-    size_t entry_cost;   /* of the entry's earlier commands */
-    /* For the control rows that the current command changes. */
-    const char *author; /* borrowed, usually from the next field; NULL: none */
-    char author_text[SR_AUTHOR_CHARS];
-    uint64_t change_ms;
-};
+/* ---- apply.c ---- */
 
-/* Returns store->apply_context, which the first call allocates. */
-struct sr_apply_context *sr_apply_context_of(struct sr_store *store);
+/* Returns the context of a store that is being opened, with the parts of all features. The store
+ * owns it until it is closed. A lack of memory aborts, so the result is never NULL.
+ *
+ * The context outlives each command, so that caches such as the parsed policy and the permissions
+ * are not rebuilt for each one. It also collects the results and audit entries of a log entry's
+ * commands. */
+struct sr_apply_context *sr_apply_context_new(void);
+/* Frees @context and its parts, and wipes the buffer of audit entries, whose keys can identify
+ * people. Accepts NULL. */
+void sr_apply_context_free(struct sr_apply_context *context);
 
 /* ---- execute.c ---- */
 
-/* Executes @command, or finds its original result, and fills @outcome. @wanted: a caller on this
- * node is waiting for it. A rejection is reported in @outcome; any status but SR_OK must fail the
- * store. */
+/* Executes @command, and fills @outcome. If its request ID already has a result, this reports that
+ * instead, so a client's retry takes effect only once. Authorization comes first, because a result
+ * can contain records: a retry whose permission was revoked is rejected although its result is
+ * stored. Apply thread.
+ *
+ * The caller sets outcome->term, and closes outcome->body even after an error. It also begins the
+ * context's cost, the budget that keeps one command from occupying the apply thread, because that
+ * depends on the entry's earlier commands. @wanted means that a client on this node is waiting.
+ * Without it, the response may be omitted to save work, but the state changes in the same way.
+ *
+ * A rejection, such as a missing permission, is the same on all nodes, and is reported in @outcome
+ * with SR_OK. One that precedes the execution is not stored under the request ID, so that a retry
+ * can succeed, for example once an alarm is cleared. Any status other than SR_OK must fail the
+ * store, because the command may be half applied. @err must not be NULL, since it carries a
+ * rejection until that becomes the outcome. */
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
                     struct sr_outcome *outcome, struct sr_err *err);
 

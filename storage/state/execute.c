@@ -1,97 +1,113 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Executes one command of a log entry, if its caller is authorized and its request ID has no result
- * yet. Each operation has its case here. As in apply.c, execution must be deterministic: no clock
- * and no random numbers.
+ * Executes one command of a Raft log entry, on the apply thread. Every node must reach the same
+ * state, so nothing here uses a clock or random numbers. A subject, below, is a person whose
+ * records are encrypted with a key of their own, which an erasure destroys.
+ *
+ * A client that gets no response retries with the same request ID, and its write must take effect
+ * only once. So the steps are: authorize the caller, look for a stored result, check that the
+ * cluster accepts the command now, execute it, and store its result. There is no rollback, so all
+ * checks of an operation precede its first change of a key.
+ *
+ * A step that rejects the command returns SR_COMMAND_REJECTED (proto/rejection.h). set_outcome
+ * turns that into the client's error. Every other status passes through, and stops the node.
  */
 #include "base/check.h"
 #include "proto/budgets.h"
 #include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
+#include "proto/rejection.h"
 #include "proto/validate.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/state/apply_internal.h"
-#include "storage/state/auth/users_state.h"
+#include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/catalog.h"
-#include "storage/state/blob/blob_command.h"
 #include "storage/state/blob/source.h"
 #include "storage/state/cluster/membership.h"
-#include "storage/state/cluster/promotion.h"
-#include "storage/state/control/install_command.h"
-#include "storage/state/erasure/subject_command.h"
-#include "storage/state/erasure/subject_result.h"
+#include "storage/state/core/context.h"
+#include "storage/state/erasure/erasure_command.h"
 #include "storage/state/index/update.h"
-#include "storage/state/kv/command_values.h"
+#include "storage/state/kv/blob_command.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/kv/txn.h"
 #include "storage/state/lease/lease.h"
 #include "storage/state/lease/lease_access.h"
 #include "storage/state/lease/renewal.h"
 #include "storage/state/policy/admission.h"
-#include "storage/state/policy/policy_command.h"
+#include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/safeguards.h"
+#include "storage/state/policy_change/policy_command.h"
+#include "storage/state/subject/subject_command.h"
+#include "storage/state/subject/subject_result.h"
+#include "storage/state/takeover/install_command.h"
+#include "storage/state/takeover/promotion.h"
+#include "storage/state/users/users_state.h"
+#include "storage/state/values/command_values.h"
 
+/* The request is validated here because apply must not trust the node that proposed it. The
+ * checks are not shared with check_put in kv/txn.c, because etcd orders them differently there. */
 static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
-                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+                     struct sr_reply *reply, struct sr_err *err)
 {
-    *ret_error = sr_validate_put(request);
+    SR_TRY(sr_reject(err, sr_validate_put(request)));
     struct sr_lease lease;
-    if (*ret_error == SR_API_NONE && request->lease != 0 &&
-        !sr_lease_find(change->store, request->lease, &lease)) {
-        *ret_error = SR_API_LEASE_NOT_FOUND; /* checked before the key, as in etcd */
+    if (request->lease != 0 && !sr_lease_find(change->store, request->lease, &lease)) {
+        return sr_reject(err, SR_API_LEASE_NOT_FOUND); /* checked before the key, as in etcd */
     }
-    if (*ret_error == SR_API_NONE && (request->ignore_value || request->ignore_lease)) {
+    /* These flags keep a part of the current version, so there must be one. */
+    if (request->ignore_value || request->ignore_lease) {
         struct sr_version version;
         int status =
             sr_range_get(change->view, sr_bytes_from(request->key), INT64_MAX, &version, err);
         if (status == SR_NOT_FOUND) {
-            *ret_error = SR_API_KEY_NOT_FOUND;
-            return SR_OK;
+            return sr_reject(err, SR_API_KEY_NOT_FOUND);
         }
         SR_TRY(status);
     }
-    SR_TRY(sr_blob_check(change->view, request, ret_error, err));
-    if (*ret_error != SR_API_NONE) {
-        return SR_OK;
-    }
+    /* A blob is a large value that is stored in chunks. If the put refers to one, that may have
+     * changed since the command was built, and the record must not refer to chunks that are
+     * gone. */
+    SR_TRY(sr_blob_check(change->view, request, err));
     SR_TRY(sr_cost_put(change->cost, request, err));
     SR_AUTO(sr_index_plan_close) struct sr_index_plan indexes = {.change = change};
-    struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
+    /* The uncompressed sizes are read through a cursor. Planning uses a copy, because sr_change_put
+     * must read the same size again. */
+    struct sr_plain_sizes sizes = *change->plain_sizes;
     sr_index_plan_put(&indexes, request, sr_plain_sizes_next(&sizes, request));
-    SR_TRY(sr_index_plan_check(&indexes, ret_error, &reply->buf, err));
-    if (*ret_error != SR_API_NONE) {
-        return SR_OK;
-    }
+    /* This also rejects a put that exceeds its cost budget, so it is needed without indexes too. */
+    SR_TRY(sr_index_plan_check(&indexes, &reply->buf, err));
     SR_TRY(sr_change_put(change, request, reply, err));
     return sr_index_plan_commit(&indexes, err);
 }
 
+/* The range is measured first, because a deletion that is too large cannot be stopped halfway.
+ * Unlike a put, a delete cannot violate an index, so it needs no plan, and removes the index
+ * entries with each key. */
 static int apply_delete(struct sr_change *change, const Etcdserverpb__DeleteRangeRequest *request,
-                        struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+                        struct sr_reply *reply, struct sr_err *err)
 {
-    *ret_error = sr_validate_delete_range(request);
-    if (*ret_error != SR_API_NONE) {
-        return SR_OK;
-    }
+    SR_TRY(sr_reject(err, sr_validate_delete_range(request)));
     const struct sr_interval keys = {sr_bytes_from(request->key),
                                      sr_bytes_from(request->range_end)};
     SR_TRY(sr_cost_delete(change->cost, &keys, request->prev_kv, err));
-    *ret_error = sr_cost_error(change->cost);
-    return *ret_error == SR_API_NONE ? sr_change_delete_range(change, request, reply, err) : SR_OK;
+    SR_TRY(sr_reject(err, sr_cost_error(change->cost)));
+    return sr_change_delete_range(change, request, reply, err);
 }
 
+/* The compact revision must not move back, because those versions may be gone. As in etcd,
+ * repeating it is an error too. */
 static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
-                            const Etcdserverpb__CompactionRequest *request,
-                            enum sr_api_error *ret_error, struct sr_err *err)
+                            const Etcdserverpb__CompactionRequest *request, struct sr_err *err)
 {
-    *ret_error = sr_validate_compaction(request);
-    if (*ret_error == SR_API_NONE && request->revision <= store->apply.compact_revision) {
-        *ret_error = SR_API_COMPACTED;
-    } else if (*ret_error == SR_API_NONE && request->revision > store->apply.revision) {
-        *ret_error = SR_API_FUTURE_REVISION;
+    SR_TRY(sr_reject(err, sr_validate_compaction(request)));
+    if (request->revision <= store->apply.compact_revision) {
+        return sr_reject(err, SR_API_COMPACTED);
     }
-    return *ret_error == SR_API_NONE ? sr_compact(store, hash, request->revision, err) : SR_OK;
+    if (request->revision > store->apply.revision) {
+        return sr_reject(err, SR_API_FUTURE_REVISION);
+    }
+    return sr_compact(store, hash, request->revision, err);
 }
 
 static bool is_promotion(const Strongroom__Command *command)
@@ -107,29 +123,34 @@ static uint64_t membership_epoch(const struct sr_store *store)
 }
 
 static int apply_cluster(struct sr_store *store, const Strongroom__Command *command,
-                         struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+                         struct sr_reply *reply, struct sr_err *err)
 {
     struct sr_statehash *hash = store->apply_context->hash;
     uint64_t before = membership_epoch(store);
-    SR_TRY(is_promotion(command)
-               ? sr_promotion_apply(store, hash, command->cluster->promotion, ret_error, err)
-               : sr_cluster_apply(store, hash, command->cluster, reply, ret_error, err));
+    SR_TRY(is_promotion(command) ? sr_promotion_apply(store, hash, command->cluster->promotion, err)
+                                 : sr_cluster_apply(store, hash, command->cluster, reply, err));
+    /* The epoch counts the changes of the membership. A removed member's disk still has the keys of
+     * subjects, so after each change the erasure state must record such members. */
     if (membership_epoch(store) == before) {
         return SR_OK;
     }
-    /* A promotion abandons the last changes of its predecessor. */
+    /* A promotion makes the standbys a new cluster, and abandons the last changes of its
+     * predecessor. Those may have canceled an erasure or another pending action. So the grace
+     * periods restart, which leaves time to cancel again. */
     uint64_t abandoned_id =
         is_promotion(command) ? sr_lineage_last(command->cluster->promotion)->from_cluster_id : 0;
     SR_TRY(sr_erasure_apply_membership(store, hash, abandoned_id, err));
     return abandoned_id != 0 ? sr_policy_restart_actions(store, command->wall_ms, err) : SR_OK;
 }
 
+/* The limit comes from the replicated policy, so that all nodes reject the same transactions. */
 static size_t txn_ops_max(struct sr_store *store)
 {
     const struct sr_policy *policy = sr_policy_current(store);
     return policy != NULL ? policy->client.max_txn_ops : SR_TXN_OPS_MAX;
 }
 
+/* Identifies the user to whom a new lease belongs while it has no keys, or returns 0 for any. */
 static uint64_t grantor_of(struct sr_store *store, const Strongroom__Command *command)
 {
     return sr_users_auth_enabled(store) && command->user != NULL
@@ -137,132 +158,127 @@ static uint64_t grantor_of(struct sr_store *store, const Strongroom__Command *co
                : 0;
 }
 
-/* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store
- * fails, or with SR_FORMAT for an operation that this version does not know. */
-static int execute_operation(struct sr_store *store, const Strongroom__Command *command,
-                             struct sr_plain_sizes *plain_sizes, struct sr_outcome *outcome,
-                             struct sr_reply *reply, struct sr_err *err)
+/* Passes @command, from a log entry of @term, to its feature, which writes @reply or rejects it.
+ * Fails only if the store fails, or with SR_FORMAT for an operation that this version does not
+ * know. */
+static int dispatch(struct sr_change *change, const Strongroom__Command *command, uint64_t term,
+                    struct sr_reply *reply, struct sr_err *err)
 {
-    struct sr_change change = sr_change_begin(store, store->apply_context->hash);
-    change.touched = store->apply_context->audit.is_enabled
-                         ? &store->apply_context->audit.description.keys
-                         : NULL;
-    change.patterns = &store->apply_context->patterns;
-    change.cost = &store->apply_context->cost;
-    change.plain_sizes = plain_sizes;
-    change.subjects_known = sr_subjects_are_known(store, command);
+    struct sr_store *store = change->store;
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
-        SR_TRY(apply_put(&change, command->put, reply, &outcome->error, err));
-        break;
+        return apply_put(change, command->put, reply, err);
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
-        SR_TRY(apply_delete(&change, command->delete_range, reply, &outcome->error, err));
-        break;
+        return apply_delete(change, command->delete_range, reply, err);
     case STRONGROOM__COMMAND__OPERATION_TXN:
-        outcome->error = sr_validate_txn(command->txn, txn_ops_max(store));
-        if (outcome->error == SR_API_NONE) {
-            SR_TRY(sr_txn_execute(&change, command->txn, reply, &outcome->error, err));
-        }
-        /* There is no rollback, so a transaction is rejected before its first change. */
-        sr_check(outcome->error == SR_API_NONE || change.events == 0);
         sr_count(&store->metrics.txns, 1);
-        break;
+        SR_TRY(sr_reject(err, sr_validate_txn(command->txn, txn_ops_max(store))));
+        return sr_txn_execute(change, command->txn, reply, err);
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
-        SR_TRY(apply_compaction(store, store->apply_context->hash, command->compaction,
-                                &outcome->error, err));
-        break;
+        return apply_compaction(store, change->hash, command->compaction, err);
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        SR_TRY(apply_cluster(store, command, reply, &outcome->error, err));
-        break;
+        return apply_cluster(store, command, reply, err);
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        SR_TRY(sr_backup_apply(store, store->apply_context->hash, command->backup, &outcome->error,
-                               err));
-        break;
+        return sr_backup_apply(store, change->hash, command->backup, err);
     case STRONGROOM__COMMAND__OPERATION_LEASE:
-        SR_TRY(sr_lease_apply(&change, command->lease, outcome->term, grantor_of(store, command),
-                              reply, &outcome->error, err));
-        break;
+        /* The term lets apply ignore an expiry that an earlier leader has decided, because another
+         * leader may have renewed the lease since. */
+        return sr_lease_apply(change, command->lease, term, grantor_of(store, command), reply, err);
     case STRONGROOM__COMMAND__OPERATION_BLOB:
-        SR_TRY(sr_blob_apply(&change, command->blob, &outcome->error, err));
-        break;
+        return sr_blob_apply(change, command->blob, err);
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
-        SR_TRY(sr_audit_execute(store, command->audit, err));
-        break;
+        return sr_audit_execute(store, command->audit, err);
     case STRONGROOM__COMMAND__OPERATION_AUTH:
-        SR_TRY(sr_policy_apply_access(&change, command, reply, &outcome->error, err));
-        break;
+        return sr_policy_apply_access(change, command, reply, err);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
-        SR_TRY(sr_erasure_apply(&change, command->erasure, command->wall_ms, reply, &outcome->error,
-                                err));
-        break;
+        return sr_erasure_apply(change, command->erasure, command->wall_ms, reply, err);
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        SR_TRY(sr_policy_apply(&change, command, reply, &outcome->error, err));
-        break;
+        return sr_policy_apply(change, command, reply, err);
     case STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL:
-        SR_TRY(sr_control_install_apply(&change, command, &outcome->error, err));
-        break;
+        return sr_control_install_apply(change, command, err);
     default:
+        /* A newer node executes this command, so a rejection would make the states diverge. */
         return sr_err_set(err, SR_FORMAT, "this version does not support the operation");
     }
-    SR_TRY(sr_change_end(&change, err));
-    outcome->revision = store->apply.revision;
-    return SR_OK;
 }
 
-static int execute(struct sr_store *store, const Strongroom__Command *command,
-                   struct sr_outcome *outcome, struct sr_reply *reply, struct sr_err *err)
+static int execute(struct sr_store *store, const Strongroom__Command *command, uint64_t term,
+                   struct sr_reply *reply, struct sr_err *err)
 {
-    struct sr_plain_sizes plain_sizes = {0};
-    int status = SR_OK;
-    outcome->revision = store->apply.revision;
-    outcome->error =
-        command->is_canceled ? SR_API_REQUEST_CANCELED : sr_plain_sizes_open(&plain_sizes, command);
-    if (outcome->error == SR_API_NONE) {
-        status = execute_operation(store, command, &plain_sizes, outcome, reply, err);
+    /* The client has given up on this request ID. The rejection is stored as its result, so that
+     * the original command is not executed if it arrives later. */
+    if (command->is_canceled) {
+        return sr_reject(err, SR_API_REQUEST_CANCELED);
     }
-    sr_plain_sizes_close(&plain_sizes);
-    return status;
+    /* The values arrive compressed, so the command carries their uncompressed sizes. Those come
+     * from another node, and are validated before any put uses them. */
+    SR_AUTO(sr_plain_sizes_close) struct sr_plain_sizes plain_sizes = {0};
+    SR_TRY(sr_reject(err, sr_plain_sizes_open(&plain_sizes, command)));
+    struct sr_apply_context *context = store->apply_context;
+    struct sr_change change = sr_change_begin(store, context->hash);
+    /* This collects the keys for the audit entry that the request does not name, such as those of a
+     * revoked lease. */
+    change.touched = context->audit->is_enabled ? &context->audit->description.keys : NULL;
+    change.patterns = context->patterns;
+    change.cost = &context->cost;
+    change.plain_sizes = &plain_sizes;
+    /* If the receiving node has seen rows for all subjects of the puts, and those are still valid,
+     * the puts skip their lookups. */
+    change.subjects_known = sr_subjects_are_known(store, command);
+    int status = dispatch(&change, command, term, reply, err);
+    /* There is no rollback, so a command must be rejected before it changes its first key. */
+    sr_check(status != SR_COMMAND_REJECTED || change.events == 0);
+    SR_TRY(status);
+    return sr_change_end(&change, err);
 }
 
-/* Returns the size limit of a response. Without @wanted, it is built only for deduplication; with
- * it, it may use what the entry's other responses leave. The limit differs between nodes, so it
- * must never decide what is stored. It is therefore at least twice the storable size, since a
- * response is slightly larger while it is being built. */
+/* Returns the size limit of a response. @wanted means that a caller on this node waits for it.
+ * Otherwise it is built only to be stored for retries. A wanted response may use what the entry's
+ * other responses leave. The limit differs between nodes, so it must never decide what is stored.
+ * It is therefore at least twice the storable size, since a response is slightly larger while it is
+ * being built. */
 static size_t body_limit(const struct sr_apply_context *context, bool wanted)
 {
     const size_t min_bytes = (size_t)2 * SR_DEDUP_RESULT_BYTES_MAX;
     const size_t max_bytes = sr_budget_cap(SR_BUDGET_RESPONSES, SR_RESPONSE_BYTES_MAX);
+    /* All responses of a log entry are held until it is published, so they share the limit. */
     size_t left = max_bytes > context->body_bytes ? max_bytes - context->body_bytes : 0;
     return wanted && left > min_bytes ? left : min_bytes;
 }
 
 /* Authorizes @command again, because permissions may have changed since the receiving node checked
- * them. Nothing succeeds after its permission is revoked, not even a duplicate. The digest ensures
- * that a duplicate is authorized for the request that produced the result. */
+ * them. Nothing succeeds after its permission is revoked, not even a duplicate. The later lookup
+ * compares a digest of the request, so a client cannot obtain a stored result by sending its ID
+ * with another request that is still permitted. */
 static int check_caller(struct sr_store *store, const Strongroom__Command *command,
-                        enum sr_api_error *ret_error, struct sr_err *err)
+                        struct sr_err *err)
 {
     struct sr_access *access = store->apply_context->access;
+    /* An earlier command of this same log entry may have changed the permissions. */
     sr_access_follow(access, store);
-    *ret_error = sr_policy_admit(store, command);
-    if (*ret_error != SR_API_NONE || !sr_users_auth_enabled(store)) {
+    /* Revoked certificates and former administrators must be rejected even while the authentication
+     * of users is disabled. */
+    SR_TRY(sr_reject(err, sr_policy_admit(store, command)));
+    if (!sr_users_auth_enabled(store)) {
         return SR_OK;
     }
-    *ret_error = sr_access_authorize(access, command);
-    if (*ret_error == SR_API_NONE) {
-        *ret_error = sr_safeguards_check(store, command);
-    }
-    if (*ret_error == SR_API_NONE) {
-        SR_TRY(sr_lease_access(&store->apply_context->cost, access, command, ret_error, err));
-    }
-    if (*ret_error == SR_API_NONE) {
-        sr_renewal_note_puts(store, access, command);
-    }
+    SR_TRY(sr_reject(err, sr_access_authorize(access, command)));
+    /* Even an authorized administrator may not discard the replicas or the history of protected
+     * keys alone, by removing members or compacting. */
+    SR_TRY(sr_reject(err, sr_safeguards_check(store, command)));
+    /* Revoking a lease deletes its keys, so using one needs the permission for them. Only apply
+     * knows which keys it has at this point of the log. */
+    SR_TRY(sr_lease_access(&store->apply_context->cost, access, command, err));
+    /* This comes last, because it caches the user as permitted to renew the leases of the puts. */
+    sr_renewal_note_puts(store, access, command);
     return SR_OK;
 }
 
 /* Looks up a stored result. A result may contain records, so it belongs to its user, but the first
- * attempt may predate authentication. SR_NOT_FOUND: store the result under @ret_name. */
+ * attempt may predate authentication. SR_NOT_FOUND: store the result under @ret_name.
+ *
+ * If only the user's name were tried, a retry would be executed again when authentication was
+ * enabled between the two attempts. */
 static int find_original_result(struct sr_store *store, const Strongroom__Command *command,
                                 struct sr_request_name *ret_name, struct sr_outcome *outcome,
                                 struct sr_err *err)
@@ -276,70 +292,122 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
     return sr_requests_find(store, ret_name, command->request_digest, outcome, err);
 }
 
-int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
-                    struct sr_outcome *outcome, struct sr_err *err)
+/* Responds to a duplicate with the stored result in @outcome. */
+static int repeat_result(struct sr_store *store, const Strongroom__Command *command,
+                         struct sr_outcome *outcome, struct sr_err *err)
+{
+    if (outcome->error == SR_API_REQUEST_ID_REUSED) {
+        /* The result belongs to another request, so this is audited as any rejected command. */
+        return sr_reject(err, SR_API_REQUEST_ID_REUSED);
+    }
+    /* A duplicate writes nothing, but its result may disclose records again. */
+    sr_audit_duplicate(store, command, outcome);
+    /* A stored result with a subject's values is encrypted, so that it does not outlive the erasure
+     * of that subject. */
+    return sr_subject_result_decrypt(store, outcome, err);
+}
+
+/* Rejects @command if an alarm, a full table of request IDs, or the state of its subjects keeps it
+ * from running now. */
+static int admit(struct sr_store *store, const Strongroom__Command *command, struct sr_err *err)
+{
+    SR_TRY(sr_reject(err, sr_cluster_check_alarms(store, command)));
+    /* Evicting an ID instead would let the retry of another client execute twice. */
+    if (command->request_id.len > 0 && sr_requests_are_full(store)) {
+        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
+    }
+    enum sr_api_error error =
+        sr_subject_command_admit(store, store->apply_context->patterns, command);
+    /* The values were encrypted for subject keys that have changed since. The receiving node
+     * proposes the command again, and that attempt gets the audit entry. */
+    store->apply_context->audit->skip_entry = error == SR_API_SUBJECT_KEY_CHANGED;
+    return sr_reject(err, error);
+}
+
+/* Records the @status of a command in @outcome. This is the only place where a rejection becomes an
+ * outcome. Any other failure is returned, because other nodes may have applied the command. */
+static int set_outcome(const struct sr_store *store, int status, struct sr_outcome *outcome,
+                       const struct sr_err *err)
+{
+    outcome->error = sr_rejection(status, err);
+    outcome->revision = store->apply.revision;
+    return sr_ignore_rejection(status);
+}
+
+/* Executes @command. If it has a request ID, stores its outcome under @name. That includes most
+ * rejections, or a delayed duplicate could succeed after its client has received the error. */
+static int execute_and_store(struct sr_store *store, const Strongroom__Command *command,
+                             const struct sr_request_name *name, bool wanted,
+                             struct sr_outcome *outcome, struct sr_err *err)
 {
     bool has_id = command->request_id.len > 0;
-    struct sr_request_name name;
-    int checked = check_caller(store, command, &outcome->error, err);
-    if (checked != SR_OK || outcome->error != SR_API_NONE) {
-        outcome->revision = store->apply.revision;
-        return checked;
-    }
-    if (has_id) {
-        int status = find_original_result(store, command, &name, outcome, err);
-        if (status == SR_OK && outcome->error == SR_API_REQUEST_ID_REUSED) {
-            outcome->revision = store->apply.revision; /* audited as any rejected command */
-        } else if (status == SR_OK) {
-            sr_audit_duplicate(store, command, outcome);
-            status = sr_subject_result_decrypt(store, outcome, err);
-        }
-        if (status != SR_NOT_FOUND) {
-            return status;
-        }
-    }
-    outcome->error = sr_cluster_check_alarms(store, command);
-    if (outcome->error == SR_API_NONE && has_id && sr_requests_are_full(store)) {
-        outcome->error = SR_API_TOO_MANY_REQUESTS;
-    }
-    if (outcome->error == SR_API_NONE) {
-        outcome->error = sr_subject_command_admit(store, &store->apply_context->patterns, command);
-        /* Its node proposes it again. */
-        store->apply_context->audit.skip_entry = outcome->error == SR_API_SUBJECT_KEY_CHANGED;
-    }
-    if (outcome->error != SR_API_NONE) {
-        outcome->revision = store->apply.revision;
-        return SR_OK; /* not stored: without the alarm, the same request may succeed */
-    }
+    /* A retry can reach any node, so all of them build a response that has a request ID. */
     struct sr_reply reply = {.wanted = wanted || has_id,
                              .limit = body_limit(store->apply_context, wanted)};
     int64_t before = store->apply.revision;
     SR_AUTO(sr_buf_close) struct sr_buf subjects = {0};
+    /* Collect the subjects whose values are in the response, to encrypt the stored result. */
     store->writer->response_subjects = has_id ? &subjects : NULL;
-    int status = execute(store, command, outcome, &reply, err);
+    int status = execute(store, command, outcome->term, &reply, err);
     store->writer->response_subjects = NULL;
+    /* The writes of a command share one revision, so that readers see all or none of them. The
+     * exceptions are a promotion, which skips revisions, and the installation of another cluster's
+     * changes, which repeats each erasure and purge in a revision of its own. */
     sr_check(store->apply.revision - before <= 1 || is_promotion(command) ||
              command->operation_case == STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL);
-    if (status == SR_OK && outcome->error == SR_API_NONE) {
+    if (status == SR_OK) {
+        /* Discard the response if its last fields have taken it beyond the limit. */
         (void)sr_reply_fits(&reply);
         outcome->body = reply.buf;
         reply.buf = (struct sr_buf){0};
     }
+    /* After a rejection, the buffer can have the end of the error's text, such as the name of an
+     * index. That is kept out of the outcome until the result is stored, so a retry gets only the
+     * error. */
     SR_AUTO(sr_buf_close) struct sr_buf detail = SR_TAKE(reply.buf);
-    /* After these errors the request is retried, possibly with the same ID, so this outcome
-     * is not stored. */
-    SR_TRY(status);
+    SR_TRY(set_outcome(store, status, outcome, err));
+    /* After these errors, the receiving node builds the command again, possibly with the same ID.
+     * If this outcome were stored, each new attempt would only get the same error. */
     if (has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&
-        outcome->error != SR_API_ENTRY_FULL) {
-        SR_TRY(sr_subject_result_store(store, &name, command->request_digest, outcome,
+        !sr_api_error_defers_command(outcome->error)) {
+        SR_TRY(sr_subject_result_store(store, name, command->request_digest, outcome,
                                        reply.too_large, &subjects, err));
     }
     if (sr_api_error_has_detail(outcome->error)) {
-        outcome->body = SR_TAKE(detail); /* the end of the error's text, which is not stored */
+        outcome->body = SR_TAKE(detail);
     }
+    /* The limit is this node's own, so this error is set only after the result was stored. The
+     * command has run, and a client whose write took effect must be able to recognize that. */
     if (reply.too_large) {
         outcome->error =
             outcome->revision > before ? SR_API_RESULT_NOT_STORED : SR_API_RESPONSE_TOO_LARGE;
     }
     return SR_OK;
+}
+
+static int execute_unless_duplicate(struct sr_store *store, const Strongroom__Command *command,
+                                    bool wanted, struct sr_outcome *outcome, struct sr_err *err)
+{
+    struct sr_request_name name = {0};
+    SR_TRY(check_caller(store, command, err));
+    if (command->request_id.len > 0) {
+        int status = find_original_result(store, command, &name, outcome, err);
+        if (status != SR_NOT_FOUND) {
+            SR_TRY(status);
+            return repeat_result(store, command, outcome, err);
+        }
+    }
+    /* This follows the lookup. Otherwise, a new alarm would report a failure to the retry of a
+     * write that has succeeded. */
+    SR_TRY(admit(store, command, err));
+    return execute_and_store(store, command, &name, wanted, outcome, err);
+}
+
+int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
+                    struct sr_outcome *outcome, struct sr_err *err)
+{
+    int status = execute_unless_duplicate(store, command, wanted, outcome, err);
+    /* This rejection preceded the execution, and is not stored under the request ID. The same
+     * request may succeed later, for example once an alarm is cleared. */
+    return status == SR_COMMAND_REJECTED ? set_outcome(store, status, outcome, err) : status;
 }

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens and closes a store, connecting the generic tables of storage/mvcc to the system records and
- * commands of storage/state.
+ * Opens and closes a store, which is one node's copy of the replicated state. storage/mvcc
+ * implements its tables, but must not depend on the commands and system records of storage/state.
+ * So the two are connected here.
+ *
+ * Opening creates the structures in memory, opens LMDB, verifies it, and loads the state of the
+ * last flush. The caller then applies the later entries of the Raft log again. No other thread uses
+ * the store meanwhile, so its fields are set without the mutex. A failed open ends in
+ * sr_store_close, which must therefore accept a store that is only partly built.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -15,15 +21,19 @@
 #include "storage/mvcc/lmdb/index_check.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/apply_internal.h"
 #include "storage/state/state.h"
 #include "storage/state/system_records.h"
 
 static void set_options(struct sr_store *store, const struct sr_store_options *options)
 {
+    /* This lets a function that has a const store lock its mutex. */
     store->self = store;
     store->dir = sr_strdup(options->dir);
     store->options = *options;
     store->options.dir = store->dir;
+    /* The limits are options so that a node can fit them to its memory, and so that tests can reach
+     * them with little data. */
     if (store->options.memtable_entries_max == 0) {
         store->options.memtable_entries_max = SR_MEMTABLE_ENTRIES_MAX;
     }
@@ -41,7 +51,10 @@ static void set_options(struct sr_store *store, const struct sr_store_options *o
     }
 }
 
-/* A store with small memtables gets a small count index too. */
+/* Returns the size of a block of the count index, which caches the number of keys in each block so
+ * that a range need not scan them. A store with small memtables gets small blocks too. The size
+ * affects only speed and memory, which is about 6 MiB at 256. The addition keeps it above 0 for the
+ * smallest memtables. */
 static size_t count_block_keys(const struct sr_store *store)
 {
     size_t keys = store->options.memtable_entries_max / 16 + 2;
@@ -49,7 +62,7 @@ static size_t count_block_keys(const struct sr_store *store)
     return keys < 256 ? keys : 256;
 }
 
-/* Loads what the last flush wrote, the entries missing from its index, and the request IDs. */
+/* Loads the state of the last flush, and rebuilds the tables that are kept in memory. */
 static int load(struct sr_store *store, struct sr_err *err)
 {
     SR_AUTO_PTR(mdb_txn_abort) MDB_txn *txn = NULL;
@@ -58,17 +71,29 @@ static int load(struct sr_store *store, struct sr_err *err)
     if (code != 0) {
         return sr_lmdb_failed(code, "load state", err);
     }
+    /* The state comes first, because decrypting it proves that the keyring is the right one. With a
+     * wrong key, LMDB would compare the encrypted names of the other tables wrongly. */
     SR_TRY(sr_state_read(&store->decryptor, txn, &store->durable, &store->compaction,
                          &store->index_buffer.indexed, &store->lmdb.digests, err));
+    /* LMDB can crash on a corrupt page, so this precedes the other reads. In a large store, it
+     * checks only a part of the pages. */
     SR_TRY(sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err));
-    SR_TRY(sr_subject_files_load(store, txn, err)); /* the erasure state refers to the table */
+    /* The table of subjects must precede the system records, since the erasure state refers to
+     * it. */
+    SR_TRY(sr_subject_files_load(store, txn, err));
     SR_TRY(sr_system_records_load(store, txn, err));
+    /* A crash can leave files with subject keys that the durable state has already erased. */
     SR_TRY(sr_subject_files_cleanup(store, err));
+    /* The index by key is written later than the versions. Without its missing entries, reads would
+     * not find the most recent versions. */
     SR_TRY(sr_index_buffer_load(store, txn, err));
+    /* Apply, readers, and flushes each have their own position, and all start at the same one. */
     store->frozen_index = store->durable.applied_index;
     store->apply = store->durable;
     store->published = store->durable;
     store->active->after = store->durable.revision;
+    /* These are the results of recent writes. Without them, this member would execute a retry that
+     * the others recognize, and diverge. */
     SR_TRY(sr_requests_load(store, txn, &store->decryptor, err));
     SR_TRY(sr_entries_load(store, txn, err));
     SR_TRY(sr_leases_load(store, txn, err));
@@ -77,11 +102,16 @@ static int load(struct sr_store *store, struct sr_err *err)
     mdb_txn_abort(SR_TAKE(txn)); /* the holds are read in a transaction of their own */
     const Strongroom__V1__PolicyState *policy =
         sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).policy;
+    /* The policy record has only the count and the digest of the legal holds. Without the holds
+     * themselves, compaction would remove history that they retain. */
     return policy != NULL && policy->hold_count > 0 ? sr_holds_load(store, err) : SR_OK;
 }
 
-/* Drains an oversized index buffer. One process never leaves this many entries, so several in a row
- * must have stopped before indexing theirs. If the disk is full, later flushes continue. */
+/* Drains an oversized index buffer. The buffer holds, in memory, the entries that the database's
+ * index by key still lacks. A running store has two tables of about the limit each, so three times
+ * the limit suggests that several processes in a row have stopped before indexing theirs. Each
+ * restart would then need more time and memory. A full disk must not keep the node from starting,
+ * so later flushes then continue the work. */
 static int limit_index_buffer(struct sr_store *store, struct sr_err *err)
 {
     int status = SR_OK;
@@ -103,12 +133,17 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
     store->record_types = sr_system_record_types;
     pthread_mutex_init(&store->mutex, NULL);
     pthread_cond_init(&store->removed, NULL);
+    /* The hash tables use a secret key, so that clients cannot choose keys that collide. */
     sr_random_bytes(store->hash_key, sizeof(store->hash_key));
     store->active = sr_memtable_new(store->hash_key);
+    /* No backup has requested yet that compaction keep any versions. This precedes load, in which
+     * the catalog of backups can lower it. */
     store->keep_after = INT64_MAX;
     store->subjects = sr_subjects_new();
     store->shares = sr_shares_new();
+    store->apply_context = sr_apply_context_new();
 
+    /* This empty state is stored only if the database is new. */
     sr_state_init(&state, &compaction);
     sr_state_pack(initial, &state, &compaction, state.revision);
     SR_TRY_PREFIX(sr_lmdb_open(&store->options, (struct sr_bytes){initial, sizeof(initial)},
@@ -116,19 +151,25 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
                   err, "open store");
     sr_decryptor_init(&store->decryptor, &store->lmdb);
     SR_TRY_PREFIX(load(store, err), err, "open store");
+    /* Draining the buffer writes to the database. */
     if (!options->is_read_only) {
         SR_TRY_PREFIX(limit_index_buffer(store, err), err, "open store");
     }
     SR_TRY_PREFIX(sr_view_new(store, &store->writer, err), err, "open store");
     store->counts = sr_count_index_new(store->durable.revision, count_block_keys(store));
+    /* A compaction that the last process began continues where its cursor was stored. The cursor's
+     * own revision may be only partly processed, so just the one before it counts as compacted. */
     atomic_store(&store->compacting_to, store->compaction.target);
     atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
     atomic_store(&store->compaction_pending, sr_compaction_is_pending(&store->compaction));
+    /* Without this, the sizes of the database and the disk are unknown until the first flush. */
     sr_store_refresh(store);
     *ret = SR_TAKE(store);
     return SR_OK;
 }
 
+/* Releases a memtable, and what was attached to it for its flush. Its changes are not lost, because
+ * the Raft log still has them. */
 static void drop_memtable(struct sr_memtable *memtable)
 {
     if (memtable == NULL) {
@@ -147,7 +188,10 @@ void sr_store_close(struct sr_store *store)
     if (store == NULL) {
         return;
     }
+    /* A reader that still had a view or a pin would use freed memory. */
     sr_check(store->views_open == 0 && store->pins == NULL);
+    /* Closed views are kept for reuse with their LMDB transactions, so they are freed before
+     * LMDB. */
     while (store->idle_views != NULL) {
         struct sr_view *view = store->idle_views;
         store->idle_views = view->next_idle;

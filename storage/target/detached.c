@@ -114,15 +114,15 @@ static void listing_close(struct listing *listing)
 static int list(struct worker *worker, struct job *job)
 {
     SR_AUTO(listing_close) struct listing listing = {.worker = worker};
-    SR_TRY(
-        worker->inner->kind->list(worker->inner, job->name, collect_object, &listing, &job->err));
+    SR_TRY(worker->inner->operations->list(worker->inner, job->name, collect_object, &listing,
+                                           &job->err));
     return flush_objects(&listing, &job->err);
 }
 
 static int put_begin(struct worker *worker, struct job *job)
 {
     struct sr_target *inner = worker->inner;
-    SR_TRY(inner->kind->put_begin(inner, job->name, &job->options, &worker->put, &job->err));
+    SR_TRY(inner->operations->put_begin(inner, job->name, &job->options, &worker->put, &job->err));
     worker->put->target = inner;
     snprintf(worker->put->name, sizeof(worker->put->name), "%s", job->name);
     worker->put->options = job->options;
@@ -131,8 +131,8 @@ static int put_begin(struct worker *worker, struct job *job)
 
 static int put_write(struct worker *worker, struct job *job)
 {
-    int status = worker->inner->kind->put_write(worker->put, worker->data.data, worker->data.size,
-                                                &job->err);
+    int status = worker->inner->operations->put_write(worker->put, worker->data.data,
+                                                      worker->data.size, &job->err);
     worker->put->size += status == SR_OK ? worker->data.size : 0;
     return status;
 }
@@ -140,7 +140,7 @@ static int put_write(struct worker *worker, struct job *job)
 static void put_abort(struct worker *worker)
 {
     if (worker->put != NULL) {
-        worker->inner->kind->put_abort(worker->put);
+        worker->inner->operations->put_abort(worker->put);
         worker->put = NULL;
     }
 }
@@ -149,16 +149,16 @@ static int put_finish(struct worker *worker, struct job *job)
 {
     struct sr_target_put *put = worker->put;
     worker->put = NULL; /* it is freed in any case */
-    return worker->inner->kind->put_finish(put, &job->object, &job->err);
+    return worker->inner->operations->put_finish(put, &job->object, &job->err);
 }
 
 static int perform(struct worker *worker, struct job *job)
 {
     struct sr_target *inner = worker->inner;
-    const struct sr_target_kind *kind = inner->kind;
+    const struct sr_target_operations *operations = inner->operations;
     switch (job->call) {
     case PROBE:
-        return kind->probe(inner, &job->err);
+        return operations->probe(inner, &job->err);
     case PUT_BEGIN:
         return put_begin(worker, job);
     case PUT_WRITE:
@@ -169,15 +169,16 @@ static int perform(struct worker *worker, struct job *job)
         put_abort(worker);
         return SR_OK;
     case GET:
-        return kind->get(inner, job->name, job->offset, job->size, send_chunk, worker, &job->err);
+        return operations->get(inner, job->name, job->offset, job->size, send_chunk, worker,
+                               &job->err);
     case HEAD:
-        return kind->head(inner, job->name, &job->object, &job->err);
+        return operations->head(inner, job->name, &job->object, &job->err);
     case LIST:
         return list(worker, job);
     case REMOVE:
-        return kind->remove(inner, job->name, &job->err);
+        return operations->remove(inner, job->name, &job->err);
     case CLEAN:
-        return kind->clean(inner, job->name, job->before_ms, &job->count, &job->err);
+        return operations->clean(inner, job->name, job->before_ms, &job->count, &job->err);
     }
     return SR_INVALID;
 }
@@ -185,7 +186,7 @@ static int perform(struct worker *worker, struct job *job)
 static void free_worker(struct worker *worker)
 {
     put_abort(worker);
-    worker->inner->kind->close(worker->inner);
+    worker->inner->operations->close(worker->inner);
     sr_buf_close(&worker->data);
     pthread_cond_destroy(&worker->changed);
     pthread_mutex_destroy(&worker->mutex);
@@ -490,7 +491,7 @@ static void detached_close(struct sr_target *target)
     sr_free(detached);
 }
 
-static const struct sr_target_kind detached_kind = {
+static const struct sr_target_operations detached_operations = {
     .close = detached_close,
     .wake = detached_wake,
     .probe = detached_probe,
@@ -512,7 +513,7 @@ struct sr_target *sr_target_detach(struct sr_target *inner, unsigned timeout_ms)
     sr_cond_init(&worker->changed);
     pthread_mutex_init(&worker->mutex, NULL);
     worker->inner = inner;
-    detached->base.kind = &detached_kind;
+    detached->base.operations = &detached_operations;
     memcpy(detached->base.region, inner->region, sizeof(inner->region));
     detached->worker = worker;
     detached->timeout_ms = timeout_ms;

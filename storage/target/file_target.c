@@ -618,7 +618,7 @@ static void file_close(struct sr_target *target)
     sr_free(target);
 }
 
-static const struct sr_target_kind file_kind = {
+static const struct sr_target_operations file_operations = {
     .close = file_close,
     .wake = file_wake,
     .probe = file_probe,
@@ -661,7 +661,7 @@ static bool is_region(const char *text)
 int sr_target_open_file(const struct sr_target_config *config, struct sr_target **ret,
                         struct sr_err *err)
 {
-    const char *path = config->url + strlen("file://");
+    const char *path = sr_target_directory(config->url);
     if (path[0] != '/') {
         return sr_err_set(err, SR_INVALID, "the directory must be absolute: file:///DIR");
     }
@@ -673,7 +673,7 @@ int sr_target_open_file(const struct sr_target_config *config, struct sr_target 
                           "region: must have 1 to 63 characters, without quotes or backslashes");
     }
     struct sr_file_target *target = sr_zalloc(sizeof(*target));
-    target->base.kind = &file_kind;
+    target->base.operations = &file_operations;
     target->owner = geteuid() == 0 ? config->file_owner : 0;
     if (config->region != NULL) {
         snprintf(target->base.region, sizeof(target->base.region), "%s", config->region);

@@ -343,7 +343,7 @@ static void s3_wake(struct sr_target *target)
     sr_http_wake(sr_s3_of(target)->http);
 }
 
-static const struct sr_target_kind s3_kind = {
+static const struct sr_target_operations s3_operations = {
     .close = s3_close,
     .wake = s3_wake,
     .probe = s3_probe,
@@ -386,7 +386,7 @@ int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **
                       struct sr_err *err)
 {
     struct sr_s3 *s3 = sr_zalloc(sizeof(*s3));
-    s3->base.kind = &s3_kind;
+    s3->base.operations = &s3_operations;
     int status = configure(config, s3, err);
     if (status != SR_OK) {
         s3_close(&s3->base);
@@ -394,4 +394,14 @@ int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **
     }
     *ret = &s3->base;
     return SR_OK;
+}
+
+int sr_target_check_s3_credentials_file(const struct sr_target_config *config, struct sr_err *err)
+{
+    const struct sr_credentials_source source = {.file = config->credentials_file,
+                                                 .profile = config->profile};
+    struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
+    int status = sr_credentials_load(&source, credentials, err);
+    sr_secret_free(credentials, sizeof(*credentials));
+    return status;
 }

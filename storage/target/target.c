@@ -15,9 +15,6 @@
 #include "base/clock.h"
 #include "storage/target/target_impl.h"
 
-#define FILE_SCHEME "file://"
-#define S3_SCHEME   "s3://"
-
 /* ---- Names ---- */
 
 static bool is_name_character(char c)
@@ -71,22 +68,11 @@ static int check_residency(const struct sr_target_config *config, struct sr_err 
                       config->region);
 }
 
-static int open_by_scheme(const struct sr_target_config *config, struct sr_target **ret,
-                          struct sr_err *err)
-{
-    if (strncmp(config->url, FILE_SCHEME, strlen(FILE_SCHEME)) == 0) {
-        return sr_target_open_file(config, ret, err);
-    }
-    if (strncmp(config->url, S3_SCHEME, strlen(S3_SCHEME)) == 0) {
-        return sr_target_open_s3(config, ret, err);
-    }
-    return sr_err_set(err, SR_INVALID, "a target is s3://BUCKET/PREFIX or file:///DIR");
-}
-
+/* Returns the size of @url without trailing slashes. The root directory keeps its slash. */
 static size_t title_size(const char *url)
 {
     size_t size = strlen(url);
-    while (size > strlen(FILE_SCHEME) + 1 && url[size - 1] == '/') {
+    while (size > strlen("file:///") && url[size - 1] == '/') {
         size--;
     }
     return size;
@@ -102,7 +88,8 @@ int sr_target_open(const struct sr_target_config *config, struct sr_target **ret
     }
     struct sr_target *target = NULL;
     SR_TRY_PREFIX(check_residency(config, err), err, "%.*s", (int)size, config->url);
-    SR_TRY_PREFIX(open_by_scheme(config, &target, err), err, "%.*s", (int)size, config->url);
+    SR_TRY_PREFIX(sr_target_open_by_scheme(config, &target, err), err, "%.*s", (int)size,
+                  config->url);
     snprintf(target->title, sizeof(target->title), "%.*s", (int)size, config->url);
     target->can_lock = config->object_lock_mode != SR_TARGET_LOCK_NONE;
     *ret = target;
@@ -113,7 +100,7 @@ void sr_target_close(struct sr_target *target)
 {
     if (target != NULL) {
         sr_check(!target->putting);
-        target->kind->close(target);
+        target->operations->close(target);
     }
 }
 
@@ -130,7 +117,7 @@ const char *sr_target_region(const struct sr_target *target)
 void sr_target_cancel(struct sr_target *target)
 {
     atomic_store(&target->canceled, true);
-    target->kind->wake(target);
+    target->operations->wake(target);
 }
 
 void sr_target_stats(const struct sr_target *target, struct sr_target_stats *ret)
@@ -179,7 +166,7 @@ static int withdraw(struct sr_target *target, const char *name, struct sr_err *e
     if (run_guard(target, &cause) != SR_EXISTS) {
         return SR_OK;
     }
-    (void)target->kind->remove(target, name, err);
+    (void)target->operations->remove(target, name, err);
     return sr_err_set(err, SR_REJECTED, "%s", cause.text);
 }
 
@@ -197,13 +184,13 @@ static int begin_put(struct sr_target *target, const char *name,
     SR_TRY(check_guard(target, err));
     if (!options->replace) {
         struct sr_target_object existing;
-        int found = target->kind->head(target, name, &existing, err);
+        int found = target->operations->head(target, name, &existing, err);
         if (found != SR_NOT_FOUND) {
             SR_TRY(found);
             return sr_err_set(err, SR_EXISTS, "the object already exists");
         }
     }
-    return target->kind->put_begin(target, name, options, ret, err);
+    return target->operations->put_begin(target, name, options, ret, err);
 }
 
 int sr_target_put_begin(struct sr_target *target, const char *name,
@@ -227,7 +214,7 @@ int sr_target_put_write(void *arg, const void *data, size_t size, struct sr_err 
 {
     struct sr_target_put *put = arg;
     sr_check(!put->failed);
-    int status = put->target->kind->put_write(put, data, size, err);
+    int status = put->target->operations->put_write(put, data, size, err);
     if (status != SR_OK) {
         put->failed = true;
         sr_err_prefix(err, "%s: put %s", put->target->title, put->name);
@@ -247,7 +234,7 @@ int sr_target_put_finish(struct sr_target_put *put, struct sr_target_object *ret
     memcpy(name, put->name, sizeof(name));
     target->putting = false;
     bool may_withdraw = put->options.withdraw;
-    int status = target->kind->put_finish(put, &object, err);
+    int status = target->operations->put_finish(put, &object, err);
     if (may_withdraw && withdraw(target, name, err) != SR_OK) { /* a failed put may have arrived */
         status = SR_REJECTED;
     }
@@ -263,7 +250,7 @@ void sr_target_put_abort(struct sr_target_put *put)
     if (put != NULL) {
         sr_check(put->target->putting); /* it was finished, or aborted before */
         put->target->putting = false;
-        put->target->kind->put_abort(put);
+        put->target->operations->put_abort(put);
     }
 }
 
@@ -286,7 +273,7 @@ int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, u
                   sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     SR_TRY_PREFIX(check_name(name, err), err, "%s: get %s", target->title, name);
-    SR_TRY_PREFIX(target->kind->get(target, name, offset, size, on_data, arg, err), err,
+    SR_TRY_PREFIX(target->operations->get(target, name, offset, size, on_data, arg, err), err,
                   "%s: get %s", target->title, name);
     return SR_OK;
 }
@@ -326,8 +313,8 @@ int sr_target_head(struct sr_target *target, const char *name, struct sr_target_
 {
     struct sr_target_object object = {0};
     SR_TRY_PREFIX(check_name(name, err), err, "%s: head %s", target->title, name);
-    SR_TRY_PREFIX(target->kind->head(target, name, &object, err), err, "%s: head %s", target->title,
-                  name);
+    SR_TRY_PREFIX(target->operations->head(target, name, &object, err), err, "%s: head %s",
+                  target->title, name);
     *ret = object;
     return SR_OK;
 }
@@ -335,7 +322,7 @@ int sr_target_head(struct sr_target *target, const char *name, struct sr_target_
 int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                    struct sr_err *err)
 {
-    SR_TRY_PREFIX(target->kind->list(target, prefix, each, arg, err), err, "%s: list %s",
+    SR_TRY_PREFIX(target->operations->list(target, prefix, each, arg, err), err, "%s: list %s",
                   target->title, prefix);
     return SR_OK;
 }
@@ -344,18 +331,18 @@ int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *
 {
     SR_TRY_PREFIX(check_name(name, err), err, "%s: remove %s", target->title, name);
     SR_TRY_PREFIX(check_guard(target, err), err, "%s: remove %s", target->title, name);
-    SR_TRY_PREFIX(target->kind->remove(target, name, err), err, "%s: remove %s", target->title,
-                  name);
+    SR_TRY_PREFIX(target->operations->remove(target, name, err), err, "%s: remove %s",
+                  target->title, name);
     return SR_OK;
 }
 
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err)
 {
-    if (target->kind->list_versions == NULL) {
+    if (target->operations->list_versions == NULL) {
         return sr_target_list(target, prefix, each, arg, err);
     }
-    SR_TRY_PREFIX(target->kind->list_versions(target, prefix, each, arg, err), err,
+    SR_TRY_PREFIX(target->operations->list_versions(target, prefix, each, arg, err), err,
                   "%s: list versions of %s", target->title, prefix);
     return SR_OK;
 }
@@ -363,10 +350,10 @@ int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_tar
 int sr_target_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                           sr_target_each_cb each, void *arg, struct sr_err *err)
 {
-    if (target->kind->list_hidden == NULL) {
+    if (target->operations->list_hidden == NULL) {
         return SR_OK;
     }
-    SR_TRY_PREFIX(target->kind->list_hidden(target, prefix, after, each, arg, err), err,
+    SR_TRY_PREFIX(target->operations->list_hidden(target, prefix, after, each, arg, err), err,
                   "%s: list versions of %s", target->title, prefix);
     return SR_OK;
 }
@@ -378,9 +365,9 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
     uint64_t count = 0;
     uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
     SR_TRY_PREFIX(check_guard(target, err), err, "%s: clean", target->title);
-    SR_TRY_PREFIX(
-        target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err), err,
-        "%s: clean", target->title);
+    SR_TRY_PREFIX(target->operations->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms,
+                                            &count, err),
+                  err, "%s: clean", target->title);
     if (ret_count != NULL) {
         *ret_count = count;
     }
@@ -421,7 +408,7 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
 
 int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)
 {
-    SR_TRY_PREFIX(target->kind->probe(target, err), err, "%s", target->title);
+    SR_TRY_PREFIX(target->operations->probe(target, err), err, "%s", target->title);
     if (!writing) {
         return SR_OK;
     }

@@ -38,6 +38,7 @@
 #include <sys/types.h>
 
 #include "base/err.h"
+#include "storage/target/kinds.h"
 
 /* Size of a name within a target, with the terminating 0. */
 #define SR_TARGET_NAME_MAX 256
@@ -109,7 +110,7 @@ struct sr_target_config {
 static inline struct sr_target_config sr_target_config_for_url(struct sr_target_config config,
                                                                const char *url)
 {
-    if (strncmp(url, "file:", strlen("file:")) == 0) {
+    if (sr_target_is_local(url)) {
         config = (struct sr_target_config){.region = config.region,
                                            .allowed_regions = config.allowed_regions,
                                            .allowed_regions_count = config.allowed_regions_count,

@@ -21,7 +21,7 @@ struct sr_target_put {
 
 /* Each function works as its counterpart in target.h. Errors come without the prefix of target and
  * operation. A put embeds struct sr_target_put, and its kind frees it. */
-struct sr_target_kind {
+struct sr_target_operations {
     void (*close)(struct sr_target *target);
     void (*wake)(struct sr_target *target); /* any thread: canceled is set */
     int (*probe)(struct sr_target *target, struct sr_err *err);
@@ -47,7 +47,7 @@ struct sr_target_kind {
 };
 
 struct sr_target {
-    const struct sr_target_kind *kind;
+    const struct sr_target_operations *operations;
     char title[SR_TARGET_TITLE_MAX];
     char region[64];
     bool can_lock;
@@ -61,11 +61,18 @@ struct sr_target {
 /* Whether @name is of the form that target.h describes. */
 bool sr_target_name_is_valid(const char *name);
 
+/* Calls the function below that the table in kinds.c has for the URL. SR_INVALID: it has none. */
+int sr_target_open_by_scheme(const struct sr_target_config *config, struct sr_target **ret,
+                             struct sr_err *err);
+
 /* These open one kind of target. @config is for this kind of target, and its residency is checked.
  * The caller sets title and region. *@ret is an object whose first member is a struct sr_target. */
 int sr_target_open_file(const struct sr_target_config *config, struct sr_target **ret,
                         struct sr_err *err);
 int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **ret,
                       struct sr_err *err);
+
+/* Implements sr_target_check_credentials_file for S3. */
+int sr_target_check_s3_credentials_file(const struct sr_target_config *config, struct sr_err *err);
 
 #endif

@@ -4,14 +4,11 @@
 Random bytes would never name a user or a key. So each field draws from a few values that exist in a ProtectedCluster, or
 that an earlier request may have created. A new method needs no code here, unless it has a new kind of name."""
 
-import re
-
 from harness import messages as m
-from harness.auth.methods import API
+from harness.auth.declared import DECLARED
 
 # The class of the request, by the path of its method.
-REQUESTS = {path: m.BY_C_NAME[name.replace("_", "")] for source in sorted(API.rglob("*.c"))
-            for path, name in re.findall(r'^    \{"(/[^"]+)",\s*&(\w+)__descriptor', source.read_text(), re.M)}
+REQUESTS = {method.path: m.BY_C_NAME[method.request] for method in DECLARED}
 
 PASSWORD = "chosen by the thief"
 LEASE = 7  # a protected key is attached to it

@@ -116,7 +116,8 @@ class Cluster:
     def __init__(self, name, directory, port, build=BUILD, delays_us=None):
         self.name, self.dir, self.port, self.build = name, directory, port, build
         self.delays_us = delays_us  # of each sync, and of each direction between nodes
-        self.tool = build / "client" / "strongroom"
+        # The build of an older commit, which --against compares with, has the command in client/.
+        self.tool = build / ("cli" if (build / "cli").is_dir() else "client") / "strongroom"
         self.operator = directory / "operator"
         self.credentials = self.credentials_of("root")
         self.processes = {}

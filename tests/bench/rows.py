@@ -165,7 +165,7 @@ def blobs(cluster, options, verb):
 def get_by_time(cluster, options):
     """Alternates `strongroom get --at` with `--revision`, for the time at which this row first ran."""
     key_space(cluster, options, 256)
-    command = [BUILD / "client" / "strongroom", "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
+    command = [BUILD / "cli" / "strongroom", "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
     if "time" not in cluster.filled:
         run(*command, "put", "timed", "then")
         cluster.filled["time"] = json.loads(run(*command, "history", "timed", "--json"))

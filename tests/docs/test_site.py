@@ -101,7 +101,7 @@ def test_the_links_of_the_packaged_documents_resolve(tmp_path):
 
 
 def test_the_paths_that_code_and_messages_name_exist():
-    files = [path for folder in ("base", "client", "deploy", "node", "proto", "storage") for path in (ROOT / folder).rglob("*")
+    files = [path for folder in ("base", "cli", "client", "deploy", "node", "proto", "storage") for path in (ROOT / folder).rglob("*")
              if path.is_file()]
     named = {name for path in files for name in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text(errors="replace"))}
     assert_complete(named, {str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md")}, 20)
@@ -163,7 +163,7 @@ def test_every_metric_has_a_use(site):
 def test_every_alert_error_limit_and_function_has_an_entry(site):
     assert_complete(re.findall(r"- alert: (\w+)", source("deploy/alerts.yaml")), reference(site, "alerts").entries, 50)
     errors = reference(site, "errors").entries
-    rows = re.findall(r'X\(\w+,[\s\\]*(\w+),[\s\\]*"(.+?)"\)', source("proto/api_error.h"))
+    rows = re.findall(r'X\(\w+,[\s\\]*(\w+),[\s\\]*\w+,[\s\\]*"(.+?)"\)', source("proto/api_error.h"))
     assert len(rows) > 100 and [text for code, text in rows if text.replace("`", "") not in errors[code]] == []
     limits = reference(site, "limits").text
     assert_complete(re.findall(r'#define (\w+) +[^ "]', source("proto/limits.h")), re.findall(r"(\w+) = \d", limits), 100)

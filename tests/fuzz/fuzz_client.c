@@ -12,7 +12,6 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct strongroom_stream *stream;
-static struct strongroom_cache *cache;
 static int under_way;
 static volatile size_t sink;
 
@@ -68,7 +67,7 @@ static enum strongroom_code begin_call(struct strongroom *client, uint8_t choice
     case 8:
         return strongroom_journal_append(client, key, key, &options, NULL);
     case 9:
-        return strongroom_cache_open(client, key, &cache, &options, NULL);
+        return strongroom_counter_add(client, key, 1, &options, NULL);
     case 10:
         return strongroom_get_members(client, &options, NULL);
     default:
@@ -112,9 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     strongroom_shutdown(client);
     strongroom_stream_close(stream);
-    strongroom_cache_close(cache);
     stream = NULL;
-    cache = NULL;
     while (respond(client, (struct sr_bytes){0})) {
     }
     sr_check(under_way == 0 && client->references == 1);

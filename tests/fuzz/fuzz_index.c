@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/json/reader.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/index/extract.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

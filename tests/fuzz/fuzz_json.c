@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/json/reader.h"
 #include "proto/from_json.h"
-#include "proto/gateway.h"
 #include "proto/message.h"
+#include "proto/methods.h"
 #include "proto/to_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -35,12 +35,10 @@ static void scan_pieces(struct sr_bytes json)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    size_t count = 0;
-    const struct sr_gateway_method *methods = sr_gateway_methods(&count);
     if (size == 0) {
         return 0;
     }
-    const ProtobufCMessageDescriptor *type = methods[data[0] % count].request;
+    const ProtobufCMessageDescriptor *type = sr_methods[data[0] % SR_METHOD_COUNT].request;
     struct sr_bytes json = {data + 1, size - 1};
     struct sr_buf packed = {0};
     struct sr_buf text = {0};

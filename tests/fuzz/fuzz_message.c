@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Fuzzes the request decoders. The first byte selects the request type. A message that unpacks must
- * be valid or rejected, and must survive a pack and unpack round trip. The fast path for puts must
- * agree with protobuf-c.
+ * be valid or rejected, and must survive a pack and unpack round trip.
  */
 #include "base/buf.h"
 #include "base/check.h"
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "proto/put_command.h"
 #include "proto/validate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -45,22 +43,6 @@ static struct sr_buf pack(const ProtobufCMessage *message)
     return buf;
 }
 
-static void compare_shortcut(struct sr_arena *arena, struct sr_bytes packed)
-{
-    struct sr_put_command put;
-    if (!sr_put_command_unpack(packed, &put)) {
-        return;
-    }
-    const Strongroom__Command *command = sr_command_unpack(arena, packed, NULL);
-    sr_check(command != NULL);
-    struct sr_buf ours = pack(&put.command.base);
-    struct sr_buf theirs = pack(&command->base);
-    sr_check(sr_bytes_equal((struct sr_bytes){ours.data, ours.size},
-                            (struct sr_bytes){theirs.data, theirs.size}));
-    sr_buf_close(&ours);
-    sr_buf_close(&theirs);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
@@ -70,7 +52,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_arena arena;
     struct sr_err err;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    compare_shortcut(&arena, (struct sr_bytes){data + 1, size - 1});
     ProtobufCMessage *message = sr_message_unpack(type, &arena, data + 1, size - 1, &err);
     if (message != NULL) {
         validate(message);

@@ -22,7 +22,7 @@ from harness.runner.report import last_line
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
 STRONGROOMD = BUILD / "node" / "strongroomd"
-STRONGROOM = BUILD / "client" / "strongroom"
+STRONGROOM = BUILD / "cli" / "strongroom"
 UNSTABLE_KEYS = ("index_buffer_entries", "log_buffered_io", "log_segment_bytes", "max_db_bytes", "memtable_bytes", "memtable_entries",
                  "sweep_min_subjects")
 

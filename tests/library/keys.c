@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests libstrongroom's keys, transactions, ranges, watches, and cache.
+ * Tests libstrongroom's keys, transactions, ranges, and watches.
  */
 #include "support.h"
 
@@ -172,25 +172,6 @@ TEST(a_watch_reports_a_compaction)
     strongroom_stream_close(watch);
 }
 
-TEST(a_cache_follows_until_it_is_full)
-{
-    struct strongroom_cache *cache = NULL;
-    fill(300, 1);
-    EXPECT(OK, cache_open, db, T("k/"), &cache, WITH(.limit = 100000));
-    assert_int_equal(last->count, 300);
-    EXPECT(OK, put, db, key_of(1), T("new"), NULL);
-    EXPECT(OK, cache_get, cache, key_of(1), WITH(.revision = last->revision));
-    assert_bytes(last->records[0].value, "new");
-    EXPECT(OK, delete, db, key_of(2), NULL);
-    EXPECT(NOT_FOUND, cache_get, cache, key_of(2), WITH(.revision = last->revision));
-    EXPECT(TIMEOUT, cache_get, cache, key_of(1),
-           WITH(.revision = last->revision + 1, .timeout_ms = 30));
-    EXPECT(INVALID, cache_get, cache, T("other"), NULL);
-    int64_t revision = fill(100, 2000);
-    EXPECT(LIMIT, cache_get, cache, key_of(1), WITH(.revision = revision));
-    strongroom_cache_close(cache);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,7 +182,6 @@ int main(void)
         RUN(a_range_reads_one_revision),
         RUN(an_unread_watch_blocks_no_other_call),
         RUN(a_watch_reports_a_compaction),
-        RUN(a_cache_follows_until_it_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -134,13 +134,11 @@ static void *wait_for_ever(void *watch)
 TEST(a_shutdown_wakes_blocked_calls)
 {
     struct strongroom_stream *watches[3];
-    struct strongroom_cache *cache = NULL;
     pthread_t threads[3];
     for (int i = 0; i < 3; i++) {
         EXPECT(OK, watch, db, T("a"), &watches[i], NULL);
         pthread_create(&threads[i], NULL, wait_for_ever, watches[i]);
     }
-    EXPECT(OK, cache_open, db, T("a"), &cache, NULL);
     EXPECT(OK, get_members, db, NULL);
     assert_true(last->member_count >= 1 && last->members[0].id != 0);
     strongroom_stream_cancel(watches[0]);
@@ -152,8 +150,7 @@ TEST(a_shutdown_wakes_blocked_calls)
     }
     strongroom_close(db);
     db = NULL;
-    EXPECT(CANCELLED, cache_get, cache, T("a"), NULL);
-    strongroom_cache_close(cache);
+    EXPECT(CANCELLED, next, watches[1], NULL);
     for (int i = 0; i < 3; i++) {
         strongroom_stream_close(watches[i]);
     }

@@ -66,20 +66,12 @@ static const struct strongroom_result *result;
 static uint32_t flags;
 static struct strongroom_txn *txn;
 static struct strongroom_stream *stream;
-static struct strongroom_cache *cache;
 
 static struct strongroom_stream **new_stream(void)
 {
     strongroom_stream_close(stream);
     stream = NULL;
     return &stream;
-}
-
-static struct strongroom_cache **new_cache(void)
-{
-    strongroom_cache_close(cache);
-    cache = NULL;
-    return &cache;
 }
 
 static struct strongroom_txn *new_txn(void)
@@ -134,9 +126,6 @@ static void use_streams(struct strongroom *client)
     assert_int_equal(result->events[0].record.mod_revision, revision);
     RETRY(range, client, T("s"), new_stream());
     RETRY(next, stream);
-    assert_int_equal(result->records[0].mod_revision, revision);
-    RETRY(cache_open, client, T("s"), new_cache());
-    RETRY(cache_get, cache, T("s"));
     assert_int_equal(result->records[0].mod_revision, revision);
 }
 
@@ -215,7 +204,6 @@ static bool run_with_failure(void (*use)(struct strongroom *), long number)
     strongroom_txn_free(txn);
     txn = NULL;
     new_stream();
-    new_cache();
     while (kept_count > 0) {
         strongroom_result_free(kept[--kept_count]);
     }

@@ -170,7 +170,6 @@ static void read_all(struct sr_store *store, struct sr_buf *ret)
 {
     static uint8_t zero[1];
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    enum sr_api_error rejected;
     struct sr_err err;
     int status = SR_AGAIN;
 
@@ -180,7 +179,7 @@ static void read_all(struct sr_store *store, struct sr_buf *ret)
     while (status == SR_AGAIN) {
         struct sr_view *view = NULL;
         must(sr_view_open(store, &view, &err), "open view", &err);
-        status = sr_range_step(range, view, 1000, &rejected, &err);
+        status = sr_range_step(range, view, 1000, &err);
         sr_view_close(view);
     }
     must(status, "read all", &err);

@@ -7,7 +7,6 @@ A runbook that leaves the three nodes running needs only a line in ROUTINES.
 import contextlib
 import json
 import re
-import tarfile
 import time
 
 import pytest
@@ -124,8 +123,7 @@ def test_reload_and_seal(site):
 def test_debug_reads_the_journal(site):
     node = site.nodes[0]
     node.run("journalctl --sync\n" + commands_in("bug-report")[0])
-    with tarfile.open(node.root / "root/strongroom-debug.tar.gz") as archive:
-        parts = {part.name.split("/")[-1]: archive.extractfile(part).read().decode() for part in archive if part.isfile()}
+    parts = {file.name: file.read_text() for file in (node.root / "root/strongroom-debug").iterdir()}
     assert not parts.get("missing.txt")
     assert 'msg="up"' in parts["log.txt"] and "uv_run" in parts["stacks.txt"]
     assert json.loads(parts["status.json"])["members"]

@@ -58,6 +58,7 @@ strongroom_precompile(precompiled_unit)
 
 add_subdirectory(base)
 add_subdirectory(proto)
+add_subdirectory(cli)
 add_subdirectory(client)
 add_subdirectory(node/admin)
 add_subdirectory(node/api)

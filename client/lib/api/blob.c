@@ -81,8 +81,6 @@ bool strongroom_value_is_blob(struct strongroom_bytes value)
 
 static void send_read(struct call *call, int64_t limit, call_step *then)
 {
-    static const struct method method = {"/strongroom.v1.Blob/Read",
-                                         &strongroom__v1__blob_read_response__descriptor};
     const struct strongroom_blob *blob = call->task;
     Strongroom__V1__BlobReadRequest request = STRONGROOM__V1__BLOB_READ_REQUEST__INIT;
     request.key = blob->key;
@@ -90,7 +88,7 @@ static void send_read(struct call *call, int64_t limit, call_step *then)
     request.offset = blob->chunk_offset;
     request.limit = limit;
     request.serializable = (call->flags & STRONGROOM_STALE) != 0;
-    call_send(call, &method, kv_read_traits(call->flags), &request.base, then);
+    call_send(call, SR_METHOD_BLOB_READ, kv_read_traits(call->flags), &request.base, then);
 }
 
 static void on_opened(struct call *call)

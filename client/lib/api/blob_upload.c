@@ -33,10 +33,9 @@ static bool is_healthy(struct call *call)
 }
 
 /* Sends a request about the upload @blob. @data goes to its end. */
-static void send_upload(struct call *call, struct strongroom_blob *blob, const char *path,
+static void send_upload(struct call *call, struct strongroom_blob *blob, enum sr_method_id method,
                         struct strongroom_bytes data, call_step *then)
 {
-    const struct method method = {path, &strongroom__v1__blob_upload_response__descriptor};
     Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
     request.key = blob->key;
     request.upload = (ProtobufCBinaryData){SR_BLOB_UPLOAD_BYTES, blob->upload};
@@ -45,7 +44,7 @@ static void send_upload(struct call *call, struct strongroom_blob *blob, const c
     request.data = binary_of(data);
     blob->size += (int64_t)data.size;
     call->generation = blob->generation;
-    call_send(call, &method, CALL_LEASED_WRITE, &request.base, then);
+    call_send(call, method, CALL_LEASED_WRITE, &request.base, then);
 }
 
 static void on_created(struct call *call)
@@ -69,7 +68,7 @@ enum strongroom_code strongroom_blob_create(struct strongroom *client, struct st
     struct strongroom_blob *blob = *ret_blob = blob_new(call, key);
     if (blob != NULL) {
         blob->ttl = ttl_seconds;
-        send_upload(call, blob, "/strongroom.v1.Blob/Create", strongroom_text(""), on_created);
+        send_upload(call, blob, SR_METHOD_BLOB_CREATE, strongroom_text(""), on_created);
     }
     return call_run(client, call, ret);
 }
@@ -101,7 +100,7 @@ static void send_chunk(struct call *call, struct strongroom_bytes chunk)
     background->deadline_ms = blob->timeout_ms == STRONGROOM_FOREVER
                                   ? CALL_NEVER
                                   : call->client->now_ms + blob->timeout_ms;
-    send_upload(background, blob, "/strongroom.v1.Blob/Write", chunk, on_chunk_stored);
+    send_upload(background, blob, SR_METHOD_BLOB_WRITE, chunk, on_chunk_stored);
 }
 
 static void send_buffered(struct call *call, struct strongroom_blob *blob)
@@ -248,7 +247,7 @@ void strongroom_blob_close(struct strongroom_blob *blob)
     if (background != NULL) {
         client->revoke_count++; /* strongroom_close waits briefly for it */
         background->deadline_ms = client->now_ms + ABORT_MS;
-        send_upload(background, blob, "/strongroom.v1.Blob/Abort", strongroom_text(""), on_aborted);
+        send_upload(background, blob, SR_METHOD_BLOB_ABORT, strongroom_text(""), on_aborted);
     }
     blob_unref(blob);
     client_unlock(client);

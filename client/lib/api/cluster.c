@@ -5,9 +5,9 @@
 #include "client/lib/probe.h"
 #include "proto/strongroom.pb-c.h"
 
-static void call_any_node(struct call *call, const struct method *method, call_step *then)
+static void call_any_node(struct call *call, enum sr_method_id method, call_step *then)
 {
-    call_send_packed(call, method, CALL_REPEATABLE, (struct strongroom_bytes){0}, then);
+    call_send_empty(call, method, CALL_REPEATABLE, then);
 }
 
 static struct strongroom_member *add_members(struct call *call, size_t count)
@@ -34,7 +34,7 @@ static void on_etcd_members(struct call *call)
 static void on_members(struct call *call)
 {
     if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
-        call_any_node(call, &method_member_list, on_etcd_members);
+        call_any_node(call, SR_METHOD_ETCD_CLUSTER_MEMBER_LIST, on_etcd_members);
         return;
     }
     const Strongroom__V1__MemberStatusResponse *list = call->response;
@@ -57,7 +57,7 @@ enum strongroom_code strongroom_get_members(struct strongroom *client,
 {
     struct call *call = call_begin(client, &options);
     if (call != NULL) {
-        call_any_node(call, &method_member_status, on_members);
+        call_any_node(call, SR_METHOD_CLUSTER_MEMBER_STATUS, on_members);
     }
     return call_run(client, call, ret);
 }
@@ -95,7 +95,7 @@ enum strongroom_code strongroom_get_status(struct strongroom *client,
 {
     struct call *call = call_begin(client, &options);
     if (call != NULL) {
-        call_any_node(call, &method_status, on_node_status);
+        call_any_node(call, SR_METHOD_MAINTENANCE_STATUS, on_node_status);
     }
     return call_run(client, call, ret);
 }

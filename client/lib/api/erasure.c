@@ -48,9 +48,9 @@ static void on_hold_changed(struct call *call)
     }
 }
 
-static enum strongroom_code change(struct strongroom *client, const char *path, call_step *then,
-                                   struct strongroom_bytes subject, const char *reason,
-                                   const struct strongroom_options *options,
+static enum strongroom_code change(struct strongroom *client, enum sr_method_id method,
+                                   call_step *then, struct strongroom_bytes subject,
+                                   const char *reason, const struct strongroom_options *options,
                                    const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
@@ -60,8 +60,7 @@ static enum strongroom_code change(struct strongroom *client, const char *path, 
     if (call != NULL && (reason == NULL || options->fence != NULL)) {
         call_fail(call, STRONGROOM_INVALID, "an erasure needs a reason, and cannot be fenced");
     } else if (call != NULL) {
-        call_send(call, &(struct method){path, &strongroom__v1__erase_response__descriptor},
-                  CALL_WRITE, &request.base, then);
+        call_send(call, method, CALL_WRITE, &request.base, then);
     }
     return call_run(client, call, ret);
 }
@@ -70,8 +69,7 @@ enum strongroom_code strongroom_erase(struct strongroom *client, struct strongro
                                       const char *reason, const struct strongroom_options *options,
                                       const struct strongroom_result **ret)
 {
-    return change(client, "/strongroom.v1.Erasure/Erase", on_requested, subject, reason, options,
-                  ret);
+    return change(client, SR_METHOD_ERASURE_ERASE, on_requested, subject, reason, options, ret);
 }
 
 enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
@@ -79,9 +77,19 @@ enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret)
 {
-    return change(client, "/strongroom.v1.Erasure/Cancel", on_canceled, subject, reason, options,
-                  ret);
+    return change(client, SR_METHOD_ERASURE_CANCEL, on_canceled, subject, reason, options, ret);
 }
+
+/* on_queried passes the server's number on, so that an application can distinguish a state of a
+ * newer server from those that it knows. */
+#define CHECK_STATE(NAME)                                                                          \
+    _Static_assert((int)STRONGROOM_ERASURE_##NAME ==                                               \
+                       (int)STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__##NAME,                 \
+                   #NAME " has its number in erasure.proto")
+CHECK_STATE(NONE);
+CHECK_STATE(HIDDEN);
+CHECK_STATE(DESTROYING);
+CHECK_STATE(COMPLETE);
 
 static void on_queried(struct call *call)
 {
@@ -89,7 +97,7 @@ static void on_queried(struct call *call)
     struct strongroom_erasure *erasure =
         call_is_ok(call) ? call_alloc(call, &call->arena, sizeof(*erasure)) : NULL;
     if (erasure != NULL) {
-        erasure->state = (enum strongroom_erasure_state)response->state; /* the same numbers */
+        erasure->state = (enum strongroom_erasure_state)response->state;
         erasure->due_ms = response->due_ms;
         erasure->is_held = response->held;
         call->result.erasure = erasure;
@@ -102,18 +110,16 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
-    static const struct method method = {"/strongroom.v1.Erasure/Query",
-                                         &strongroom__v1__erasure_query_response__descriptor};
     Strongroom__V1__ErasureQueryRequest request = STRONGROOM__V1__ERASURE_QUERY_REQUEST__INIT;
     struct call *call = call_begin(client, &options);
     request.subject = binary_of(subject);
     if (call != NULL) {
-        call_send(call, &method, CALL_READ, &request.base, on_queried);
+        call_send(call, SR_METHOD_ERASURE_QUERY, CALL_READ, &request.base, on_queried);
     }
     return call_run(client, call, ret);
 }
 
-static enum strongroom_code change_hold(struct strongroom *client, const char *path,
+static enum strongroom_code change_hold(struct strongroom *client, enum sr_method_id method,
                                         struct strongroom_bytes subject, const char *case_name,
                                         const char *reason,
                                         const struct strongroom_options *options,
@@ -128,8 +134,7 @@ static enum strongroom_code change_hold(struct strongroom *client, const char *p
         call_fail(call, STRONGROOM_INVALID,
                   "a hold needs a case and a reason, and cannot be fenced");
     } else if (call != NULL) {
-        call_send(call, &(struct method){path, &strongroom__v1__policy_change_response__descriptor},
-                  CALL_WRITE, &request.base, on_hold_changed);
+        call_send(call, method, CALL_WRITE, &request.base, on_hold_changed);
     }
     return call_run(client, call, ret);
 }
@@ -139,8 +144,7 @@ enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroo
                                      const struct strongroom_options *options,
                                      const struct strongroom_result **ret)
 {
-    return change_hold(client, "/strongroom.v1.Policy/Hold", subject, case_name, reason, options,
-                       ret);
+    return change_hold(client, SR_METHOD_POLICY_HOLD, subject, case_name, reason, options, ret);
 }
 
 enum strongroom_code strongroom_hold_release(struct strongroom *client,
@@ -149,6 +153,6 @@ enum strongroom_code strongroom_hold_release(struct strongroom *client,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret)
 {
-    return change_hold(client, "/strongroom.v1.Policy/ReleaseHold", subject, case_name, reason,
-                       options, ret);
+    return change_hold(client, SR_METHOD_POLICY_RELEASE_HOLD, subject, case_name, reason, options,
+                       ret);
 }

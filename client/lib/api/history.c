@@ -17,13 +17,11 @@ enum strongroom_code strongroom_revision_at(struct strongroom *client, uint64_t 
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
-    static const struct method method = {"/strongroom.v1.History/RevisionAt",
-                                         &strongroom__v1__revision_at_response__descriptor};
     Strongroom__V1__RevisionAtRequest request = STRONGROOM__V1__REVISION_AT_REQUEST__INIT;
     struct call *call = call_begin(client, &options);
     request.time_ms = time_ms;
     if (call != NULL) {
-        call_send(call, &method, CALL_READ, &request.base, on_revision);
+        call_send(call, SR_METHOD_HISTORY_REVISION_AT, CALL_READ, &request.base, on_revision);
     }
     return call_run(client, call, ret);
 }
@@ -64,8 +62,6 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret)
 {
-    static const struct method method = {"/strongroom.v1.History/List",
-                                         &strongroom__v1__history_response__descriptor};
     Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     struct call *call = call_begin(client, &options);
     struct key_range range;
@@ -75,7 +71,7 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
         request.limit = options->limit;
         request.with_values = (options->flags & STRONGROOM_KEYS_ONLY) == 0;
         request.page_token = binary_of(page_token);
-        call_send(call, &method, CALL_READ, &request.base, on_history);
+        call_send(call, SR_METHOD_HISTORY_LIST, CALL_READ, &request.base, on_history);
     }
     return call_run(client, call, ret);
 }

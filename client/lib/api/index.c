@@ -20,8 +20,6 @@ static void on_page(struct call *call)
 
 static void send_query(struct call *call, const struct strongroom_query *query, int64_t limit)
 {
-    static const struct method method = {"/strongroom.v1.Index/Find",
-                                         &strongroom__v1__find_response__descriptor};
     Strongroom__V1__FindRequest request = STRONGROOM__V1__FIND_REQUEST__INIT;
     request.index = sr_unconst(query->index);
     if (query->value != NULL) {
@@ -38,7 +36,7 @@ static void send_query(struct call *call, const struct strongroom_query *query, 
     request.descending = (call->flags & STRONGROOM_DESCENDING) != 0;
     request.keys_only = (call->flags & STRONGROOM_KEYS_ONLY) != 0;
     request.limit = limit;
-    call_send(call, &method, CALL_READ, &request.base, on_page);
+    call_send(call, SR_METHOD_INDEX_FIND, CALL_READ, &request.base, on_page);
 }
 
 enum strongroom_code strongroom_find(struct strongroom *client,

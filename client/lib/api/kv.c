@@ -8,15 +8,7 @@
 #include <string.h>
 
 #include "client/lib/routing.h"
-
-const struct method method_range = {"/etcdserverpb.KV/Range",
-                                    &etcdserverpb__range_response__descriptor};
-static const struct method method_put = {"/etcdserverpb.KV/Put",
-                                         &etcdserverpb__put_response__descriptor};
-static const struct method method_delete = {"/etcdserverpb.KV/DeleteRange",
-                                            &etcdserverpb__delete_range_response__descriptor};
-static const struct method method_txn = {"/etcdserverpb.KV/Txn",
-                                         &etcdserverpb__txn_response__descriptor};
+#include "proto/message.h"
 
 bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes key,
              const struct strongroom_options *options, struct key_range *ret)
@@ -56,12 +48,15 @@ unsigned kv_read_traits(uint32_t flags)
 
 void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, call_step *then)
 {
-    static const struct method *const methods[] = {NULL, &method_range, &method_put, &method_delete,
-                                                   &method_txn};
+    static const enum sr_method_id methods[] = {
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE] = SR_METHOD_KV_RANGE,
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT] = SR_METHOD_KV_PUT,
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE] = SR_METHOD_KV_DELETE_RANGE,
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN] = SR_METHOD_KV_TXN,
+    };
     const struct strongroom_lock *fence = call->fence;
     if (fence == NULL) {
-        call_send(call, methods[op->request_case], traits, (ProtobufCMessage *)op->request_range,
-                  then);
+        call_send(call, methods[op->request_case], traits, sr_message_get_oneof(&op->base), then);
     } else if (fence->token <= 0 || fence->key_size == 0 || fence->key_size > sizeof(fence->key)) {
         call_fail(call, STRONGROOM_INVALID, "options.fence is not an acquired lock");
     } else {
@@ -72,7 +67,7 @@ void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, ca
                            binary_of((struct strongroom_bytes){fence->key, fence->key_size}),
                            STRONGROOM_EQUAL, fence->token);
         operation_if(&fenced, &condition, 1, &op, 1);
-        call_send(call, &method_txn, traits, &fenced.txn.base, then);
+        call_send(call, SR_METHOD_KV_TXN, traits, &fenced.txn.base, then);
     }
 }
 
@@ -108,9 +103,9 @@ int64_t kv_revision(struct call *call, const Etcdserverpb__ResponseHeader *heade
     return header == NULL ? 0 : header->revision;
 }
 
-static bool is_response_to(const ProtobufCMessage *message, const struct method *method)
+static bool is_response_to(const ProtobufCMessage *message, enum sr_method_id method)
 {
-    return message != NULL && message->descriptor == method->response;
+    return message != NULL && message->descriptor == sr_method(method)->response;
 }
 
 /* Converts @message, the response to one get, put, or delete, and returns its header. */
@@ -118,24 +113,24 @@ static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, c
                                                             struct strongroom_response *ret)
 {
     const Etcdserverpb__TxnResponse *move = message;
-    if (is_response_to(message, &method_txn) && move->n_responses > 0) {
-        message = move->responses[0]->response_put;
+    if (is_response_to(message, SR_METHOD_KV_TXN) && move->n_responses > 0) {
+        message = sr_message_get_oneof(&move->responses[0]->base);
     }
     const Etcdserverpb__RangeResponse *get = message;
     const Etcdserverpb__PutResponse *put = message;
     const Etcdserverpb__DeleteRangeResponse *delete = message;
-    if (is_response_to(message, &method_range)) {
+    if (is_response_to(message, SR_METHOD_KV_RANGE)) {
         *ret = (struct strongroom_response){kv_records(call, get->kvs, get->n_kvs), get->n_kvs,
                                             get->count, get->more};
         return get->header;
     }
-    if (is_response_to(message, &method_put)) {
+    if (is_response_to(message, SR_METHOD_KV_PUT)) {
         size_t count = put->prev_kv != NULL;
         *ret = (struct strongroom_response){.records = kv_records(call, &put->prev_kv, count),
                                             .record_count = count};
         return put->header;
     }
-    if (is_response_to(message, &method_delete)) {
+    if (is_response_to(message, SR_METHOD_KV_DELETE_RANGE)) {
         *ret = (struct strongroom_response){kv_records(call, delete->prev_kvs, delete->n_prev_kvs),
                                             delete->n_prev_kvs, delete->deleted, false};
         return delete->header;
@@ -147,7 +142,7 @@ static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, c
 static const Etcdserverpb__ResponseHeader *read_response(struct call *call, const void *message)
 {
     struct strongroom_result *result = &call->result;
-    if (!is_response_to(message, &method_txn)) {
+    if (!is_response_to(message, SR_METHOD_KV_TXN)) {
         struct strongroom_response one = {0};
         const Etcdserverpb__ResponseHeader *header = read_op_response(call, message, &one);
         result->records = one.records;
@@ -160,7 +155,7 @@ static const Etcdserverpb__ResponseHeader *read_response(struct call *call, cons
     struct strongroom_response *all =
         call_alloc(call, &call->arena, txn->n_responses * sizeof(*all));
     for (size_t i = 0; all != NULL && i < txn->n_responses; i++) {
-        (void)read_op_response(call, txn->responses[i]->response_range, &all[i]);
+        (void)read_op_response(call, sr_message_get_oneof(&txn->responses[i]->base), &all[i]);
     }
     result->succeeded = txn->succeeded;
     result->responses = all;
@@ -177,8 +172,9 @@ bool kv_read_response(struct call *call)
     if (call->fence == NULL) {
         call->result.revision = kv_revision(call, read_response(call, call->response));
     } else if (fenced->succeeded) {
-        (void)read_response(call,
-                            fenced->n_responses == 1 ? fenced->responses[0]->response_range : NULL);
+        (void)read_response(call, fenced->n_responses == 1
+                                      ? sr_message_get_oneof(&fenced->responses[0]->base)
+                                      : NULL);
         call->result.revision = kv_revision(call, fenced->header);
     } else {
         call->outcome_unknown =

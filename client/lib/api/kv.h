@@ -9,8 +9,6 @@
 #include "client/lib/api/operation.h"
 #include "client/lib/client.h"
 
-extern const struct method method_range;
-
 /* Check @key and @options, and copy the keys that they name into @arena. */
 bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes key,
              const struct strongroom_options *options, struct key_range *ret);

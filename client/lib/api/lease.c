@@ -12,13 +12,6 @@
 #define ABANDON_MS    10000
 #define ABANDONED_MAX 16384 /* further leases are left to expire */
 
-static const struct method method_grant = {"/etcdserverpb.Lease/LeaseGrant",
-                                           &etcdserverpb__lease_grant_response__descriptor};
-static const struct method method_revoke = {"/etcdserverpb.Lease/LeaseRevoke",
-                                            &etcdserverpb__lease_revoke_response__descriptor};
-static const struct method method_time_to_live = {
-    "/etcdserverpb.Lease/LeaseTimeToLive", &etcdserverpb__lease_time_to_live_response__descriptor};
-
 static bool keep_alive(struct call *call)
 {
     return (call->flags & STRONGROOM_NO_RENEWAL) != 0 ||
@@ -33,7 +26,7 @@ void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)
     if (ttl_seconds < 1) {
         call_fail(call, STRONGROOM_INVALID, "ttl_seconds must be at least 1");
     } else {
-        call_send(call, &method_grant, CALL_LEASED_WRITE, &request.base, then);
+        call_send(call, SR_METHOD_LEASE_GRANT, CALL_LEASED_WRITE, &request.base, then);
     }
 }
 
@@ -139,7 +132,7 @@ static void send_revoke(struct call *call, int64_t lease, unsigned traits, call_
 {
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     request.id = lease;
-    call_send(call, &method_revoke, traits, &request.base, then);
+    call_send(call, SR_METHOD_LEASE_REVOKE, traits, &request.base, then);
 }
 
 static void on_abandoned(struct call *call)
@@ -225,7 +218,7 @@ enum strongroom_code strongroom_lease_info(struct strongroom *client, int64_t le
             ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
         request.id = lease;
         request.keys = (options->flags & STRONGROOM_COUNT_ONLY) == 0;
-        call_send(call, &method_time_to_live, CALL_READ | CALL_TO_LEADER, &request.base,
+        call_send(call, SR_METHOD_LEASE_TIME_TO_LIVE, CALL_READ | CALL_TO_LEADER, &request.base,
                   on_time_to_live);
     }
     return call_run(client, call, ret);

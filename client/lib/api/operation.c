@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "proto/message.h"
+
 static const struct strongroom_options no_options;
 
 bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, ProtobufCBinaryData *ret)
@@ -56,14 +58,9 @@ bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
     return true;
 }
 
-static Etcdserverpb__RequestOp *begin_op(struct operation *operation,
-                                         Etcdserverpb__RequestOp__RequestCase kind)
-{
-    etcdserverpb__request_op__init(&operation->op);
-    operation->op.request_case = kind;
-    operation->op.request_range = &operation->get; /* both are unions */
-    return &operation->op;
-}
+#define REQUEST_OP(KIND, field, value)                                                             \
+    SR_ONEOF(Etcdserverpb__RequestOp, ETCDSERVERPB__REQUEST_OP, request, REQUEST_REQUEST_##KIND,   \
+             field, value)
 
 Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_range range,
                                        const struct strongroom_options *options)
@@ -81,7 +78,8 @@ Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_r
     if ((options->flags & STRONGROOM_DESCENDING) != 0) {
         get->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
     }
-    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE);
+    operation->op = REQUEST_OP(RANGE, request_range, &operation->get);
+    return &operation->op;
 }
 
 Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBinaryData key,
@@ -94,7 +92,8 @@ Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBin
     operation->put.value = value;
     operation->put.lease = options->lease;
     operation->put.prev_kv = (options->flags & STRONGROOM_PREVIOUS) != 0;
-    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT);
+    operation->op = REQUEST_OP(PUT, request_put, &operation->put);
+    return &operation->op;
 }
 
 Etcdserverpb__RequestOp *operation_put_blob(struct operation *operation, ProtobufCBinaryData key,
@@ -118,7 +117,8 @@ Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct ke
     operation->delete.key = range.key;
     operation->delete.range_end = range.end;
     operation->delete.prev_kv = options != NULL && (options->flags & STRONGROOM_PREVIOUS) != 0;
-    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
+    operation->op = REQUEST_OP(DELETE_RANGE, request_delete_range, &operation->delete);
+    return &operation->op;
 }
 
 const char *operation_delete_validate(const struct strongroom_options *options)
@@ -137,21 +137,44 @@ Etcdserverpb__RequestOp *operation_if(struct operation *operation,
     operation->txn.n_compare = condition_count;
     operation->txn.success = ops;
     operation->txn.n_success = op_count;
-    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN);
+    operation->op = REQUEST_OP(TXN, request_txn, &operation->txn);
+    return &operation->op;
 }
 
 Etcdserverpb__Compare *condition_make(Etcdserverpb__Compare *compare, enum strongroom_field field,
                                       ProtobufCBinaryData key, enum strongroom_relation relation,
                                       int64_t number)
 {
-    /* Our enums have etcd's numbers, and the fields of its union have the order of its targets. */
+    static const Etcdserverpb__Compare__CompareResult results[] = {
+        [STRONGROOM_EQUAL] = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL,
+        [STRONGROOM_GREATER] = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER,
+        [STRONGROOM_LESS] = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS,
+        [STRONGROOM_NOT_EQUAL] = ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL,
+    };
     etcdserverpb__compare__init(compare);
     compare->key = key;
-    compare->result = (Etcdserverpb__Compare__CompareResult)relation;
-    compare->target = (Etcdserverpb__Compare__CompareTarget)field;
-    compare->target_union_case =
-        (Etcdserverpb__Compare__TargetUnionCase)(ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION +
-                                                 (int)field);
-    compare->version = number;
+    compare->result = results[relation];
+    switch (field) {
+    case STRONGROOM_VERSION_OF:
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION;
+        compare->version = number;
+        break;
+    case STRONGROOM_CREATE_REVISION_OF:
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
+        compare->create_revision = number;
+        break;
+    case STRONGROOM_MOD_REVISION_OF:
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+        compare->mod_revision = number;
+        break;
+    case STRONGROOM_LEASE_OF:
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE;
+        compare->lease = number;
+        break;
+    }
     return compare;
 }

@@ -12,9 +12,6 @@
 
 #define PAGE_RECORDS 128 /* this many maximum-size values fit in a response of etcd */
 
-static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream",
-                                                  &etcdserverpb__range_stream_response__descriptor};
-
 struct range {
     struct strongroom_stream stream;
     struct operation next_page; /* the request for the next page */
@@ -26,6 +23,11 @@ struct range {
     bool is_streaming; /* the messages are those of RangeStream */
 };
 
+static enum sr_method_id method_of(const struct range *range)
+{
+    return range->is_streaming ? SR_METHOD_KV_RANGE_STREAM : SR_METHOD_KV_RANGE;
+}
+
 static void request_next_page(struct strongroom_stream *stream, struct call *rpc)
 {
     struct range *range = (struct range *)stream;
@@ -35,8 +37,7 @@ static void request_next_page(struct strongroom_stream *stream, struct call *rpc
                       (request.revision > 0 ? CALL_RETAINED : 0);
     range->is_streaming = range->has_started && range->may_stream;
     request.limit = range->is_streaming ? 0 : request.limit;
-    call_send(rpc, range->is_streaming ? &method_range_stream : &method_range, traits,
-              &request.base, stream_on_end);
+    call_send(rpc, method_of(range), traits, &request.base, stream_on_end);
 }
 
 /* Makes the next page start at @last followed by a zero byte or, if descending, end at @last. */
@@ -84,8 +85,7 @@ static bool deliver_page(struct range *range, struct call *reader,
 static bool on_page(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed)
 {
     struct range *range = (struct range *)stream;
-    if (!call_unpack(reader, (range->is_streaming ? &method_range_stream : &method_range)->response,
-                     packed)) {
+    if (!call_unpack(reader, sr_method(method_of(range))->response, packed)) {
         return false;
     }
     const Etcdserverpb__RangeResponse *page =

@@ -11,7 +11,7 @@
 
 struct raw_stream {
     struct strongroom_stream stream;
-    struct method method;
+    const char *path;
     struct strongroom_bytes request;
 };
 
@@ -49,8 +49,7 @@ enum strongroom_code strongroom_call(struct strongroom *client, const char *meth
         unsigned traits = (options->flags & STRONGROOM_REPEATABLE) != 0
                               ? CALL_REPEATABLE
                               : CALL_CHANGES | CALL_TO_LEADER;
-        call_send_packed(call, &(struct method){.path = path}, traits | CALL_RAW | CALL_LONG,
-                         request, on_packed);
+        call_send_packed(call, path, traits | CALL_RAW | CALL_LONG, request, on_packed);
     }
     return call_run(client, call, ret);
 }
@@ -58,7 +57,7 @@ enum strongroom_code strongroom_call(struct strongroom *client, const char *meth
 static void send_raw_request(struct strongroom_stream *stream, struct call *rpc)
 {
     struct raw_stream *raw = (struct raw_stream *)stream;
-    call_send_packed(rpc, &raw->method, CALL_REPEATABLE | CALL_RAW | CALL_STREAM | CALL_LONG,
+    call_send_packed(rpc, raw->path, CALL_REPEATABLE | CALL_RAW | CALL_STREAM | CALL_LONG,
                      raw->request, stream_on_end);
 }
 
@@ -93,7 +92,7 @@ enum strongroom_code strongroom_call_stream(struct strongroom *client, const cha
     struct call *call = call_begin(client, &options);
     struct raw_stream *raw = call == NULL ? NULL : stream_new(call, &kind);
     if (raw != NULL) {
-        raw->method.path = copy_path(call, &raw->stream.arena, method);
+        raw->path = copy_path(call, &raw->stream.arena, method);
         raw->request =
             (struct strongroom_bytes){call_copy(call, &raw->stream.arena, request), request.size};
         if (!call_is_ok(call)) {

@@ -9,9 +9,6 @@
 
 #include "proto/watch.pb-c.h"
 
-static const struct method method_watch = {"/etcdserverpb.Watch/Watch",
-                                           &etcdserverpb__watch_response__descriptor};
-
 struct watch {
     struct strongroom_stream stream;
     struct key_range keys;
@@ -32,7 +29,7 @@ static void request_events(struct strongroom_stream *stream, struct call *rpc)
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    call_send(rpc, &method_watch, CALL_READ | CALL_STREAM | CALL_LONG, &request.base,
+    call_send(rpc, SR_METHOD_WATCH, CALL_READ | CALL_STREAM | CALL_LONG, &request.base,
               stream_on_end);
 }
 
@@ -98,7 +95,7 @@ static bool on_watch_response(struct strongroom_stream *stream, struct call *rea
                               struct sr_bytes packed)
 {
     struct watch *watch = (struct watch *)stream;
-    if (!call_unpack(reader, method_watch.response, packed)) {
+    if (!call_unpack(reader, sr_method(SR_METHOD_WATCH)->response, packed)) {
         return false;
     }
     const Etcdserverpb__WatchResponse *response = reader->response;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A care-record service with FastAPI, like client/examples/care. In this directory, run it with either server:
+"""A care-record service with FastAPI. In this directory, run it with either server:
 
     strongroom dev --audit --subjects 'care/*/' -- bash
     strongroom index create care-number --keys 'care/*/number' --field number --unique

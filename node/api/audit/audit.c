@@ -4,15 +4,12 @@
  */
 #include "node/api/audit/audit.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
-#include "proto/blob.pb-c.h"
 #include "proto/command.h"
-#include "proto/history.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 
@@ -36,18 +33,6 @@ bool api_audit_is_on(struct sr_api *api)
 
 /* ---- Audit events ---- */
 
-/* Unless the method has an audit_name, "/etcdserverpb.Auth/UserAdd" becomes "auth.user_add". */
-static void name_operation(const struct api_method *method, struct sr_buf *out)
-{
-    const char *name =
-        method->audit_name != NULL ? method->audit_name : strrchr(method->path, '.') + 1;
-    for (name += strncmp(name, "KV/", 3) == 0 ? 3 : 0; *name != 0; name++) {
-        int letter = isupper(*name) ? *name - 'A' + 'a' : *name;
-        sr_buf_append_u8(out, letter == '/' ? '.' : (uint8_t)letter);
-        sr_buf_append(out, "_", islower(name[0]) && isupper(name[1]));
-    }
-}
-
 static bool reads_all_keys(const ProtobufCMessage *message)
 {
     return message->descriptor == &etcdserverpb__snapshot_request__descriptor ||
@@ -68,7 +53,7 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
     struct sr_audit_description *description = &api_audit(api)->description;
     Strongroom__Caller caller;
     sr_audit_description_clear(description);
-    name_operation(api_method_of(api, call->path), &description->operation);
+    sr_buf_append_text(&description->operation, sr_method_find(call->path)->audit_name);
     if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
         /* An unknown user name may be a password typed into the wrong field. */
         const Strongroom__User *user = sr_access_user(
@@ -172,31 +157,46 @@ static bool is_evaluated_locally(const struct sr_api *api, const Etcdserverpb__T
     return sr_txn_is_read_only(txn) && sr_validate_txn(txn, api_txn_ops_max(api)) == SR_API_NONE;
 }
 
-static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
+/* Whether @message, the request of a method that is audited by its keys, reads any outside the log.
+ * Apply audits a transaction that goes through the log. */
+static bool reads_keys(const struct sr_api *api, const ProtobufCMessage *message)
 {
+    if (message->descriptor == &etcdserverpb__txn_request__descriptor) {
+        return is_evaluated_locally(api, (const Etcdserverpb__TxnRequest *)message);
+    }
+    if (message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor) {
+        return lists_lease_keys(message);
+    }
+    return true;
+}
+
+static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message,
+                            enum sr_method_audit audit)
+{
+    if (audit != SR_AUDITED_BY_KEYS || !reads_keys(api, message)) {
+        return false;
+    }
     struct sr_buf *keys = &api_audit(api)->description.keys;
     sr_buf_clear(keys);
-    if (message->descriptor == &etcdserverpb__range_request__descriptor ||
-        message->descriptor == &strongroom__v1__history_request__descriptor ||
-        message->descriptor == &strongroom__v1__blob_read_request__descriptor ||
-        (message->descriptor == &etcdserverpb__txn_request__descriptor &&
-         is_evaluated_locally(api, (const Etcdserverpb__TxnRequest *)message))) {
-        (void)sr_audit_keys_of(keys, message);
-    } else if (lists_lease_keys(message)) {
+    /* A request that does not name its keys may read any. To assume none instead would let a new
+     * method read records without an entry. */
+    if (!sr_audit_keys_of(keys, message) && !sr_audit_keys_of_fields(keys, message)) {
         sr_audit_keys_add_prefix(keys, SR_AUDIT_READ, (struct sr_bytes){0});
     }
     return keys->size > 0 && covers(api, keys);
 }
 
 /* Whether @message reveals anything about an audited key, as compares and prev_kv do. */
-static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *message)
+static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *message,
+                                  enum sr_method_audit audit)
 {
-    if (reads_all_keys(message) || is_audited_read(api, message)) {
+    if (reads_all_keys(message) || is_audited_read(api, message, audit)) {
         return true;
     }
     struct sr_buf *keys = &api_audit(api)->description.keys;
     sr_buf_clear(keys);
-    return sr_audit_keys_of(keys, message) && covers(api, keys);
+    return (sr_audit_keys_of(keys, message) || sr_audit_keys_of_fields(keys, message)) &&
+           covers(api, keys);
 }
 
 /* Identifies the connection, user, and end user of @call in @out. */
@@ -259,38 +259,40 @@ static void on_recorded(struct sr_api *api, struct api_pending *pending, struct 
 }
 
 bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
-                      unsigned flags)
+                      enum sr_method_audit audit)
 {
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
-    bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
+    bool is_unconditional = audit == SR_AUDITED_ALWAYS || audit == SR_AUDITED_ASYNC;
     bool is_on = api_audit_is_on(api);
     /* Auditing has not started, or this node has not applied that yet since it restarted. */
     if (!is_on && api->policy.version == 0 && api->env->policy->audit.read_prefixes_count > 0 &&
-        observes_audited_keys(api, message)) {
+        observes_audited_keys(api, message, audit)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be audited, but auditing has not started: try "
                      "again");
         return false;
     }
-    if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(api, message)) ||
+    if (call->is_recorded || !is_on ||
+        (!is_unconditional && !is_audited_read(api, message, audit)) ||
         continues_read(api, call, message)) {
         return true;
     }
     const char *user = api_audit_describe(api, call, message);
-    if ((flags & AUDITED_ASYNC) != 0) {
+    if (audit == SR_AUDITED_ASYNC) {
         call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
         return true;
     }
     /* Without authentication, any identity may be an administrator. */
-    if ((!is_flagged || api_auth_is_enabled(api)) &&
+    if ((!is_unconditional || api_auth_is_enabled(api)) &&
         api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {
         api_fail_share(call, SR_API_SHARE_EXCEEDED, SR_RESOURCE_AUDIT);
         return false;
     }
     /* The reserve of a full disk is for the administrative calls that free space. */
-    enum sr_api_error error = (is_flagged ? api_audit_has_space(api, call) : api_accepts_puts(api))
-                                  ? api_audit_await(api, call, user, &ops)
-                                  : SR_API_NO_SPACE;
+    enum sr_api_error error =
+        (is_unconditional ? api_audit_has_space(api, call) : api_accepts_puts(api))
+            ? api_audit_await(api, call, user, &ops)
+            : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
     }

@@ -51,9 +51,10 @@ bool api_audit_is_on(struct sr_api *api);
 /* Whether reads of any key in @interval are audited. */
 bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval);
 
-/* The audit hook. Without AUDITED or AUDITED_ASYNC in @flags, the keys in @message decide. */
+/* The audit hook. Proposes an entry for @call if the class @audit requires one before the handler
+ * runs. */
 bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
-                      unsigned flags);
+                      enum sr_method_audit audit);
 
 /* Starts an event for @call. @message may be NULL. Returns the user name. */
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,

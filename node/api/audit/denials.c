@@ -127,7 +127,7 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
     }
     SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    ProtobufCMessage *message = sr_message_unpack(api_method_of(api, call->path)->request, &arena,
+    ProtobufCMessage *message = sr_message_unpack(sr_method_find(call->path)->request, &arena,
                                                   call->message.data, call->message.size, NULL);
     const char *user = api_audit_describe(api, call, message);
     if (error == SR_API_NONE) {

@@ -128,10 +128,10 @@ static void drain_audit(struct sr_api *api)
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
-     handle_audit_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
-     handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | AUDITED | LINEARIZABLE},
+    {SR_METHOD_AUDIT_STATUS, handle_audit_status,
+     .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_AUDIT_READ, handle_audit_read,
+     .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {0},
 };
 

@@ -310,10 +310,12 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
                                                              : permit_if_current(api);
 }
 
-void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
+enum sr_api_error api_fill_caller(struct sr_api *api, const struct sr_call *call,
+                                  Strongroom__Caller *ret)
 {
-    (void)api_identify(api, call, ret); /* apply rejects an empty caller if necessary */
+    enum sr_api_error error = api_identify(api, call, ret);
     ret->administrator = api_is_listed_admin(api, call) || is_revoked_administrator(api, call);
+    return error;
 }
 
 /* ---- Pipeline hooks ---- */
@@ -341,7 +343,8 @@ static bool is_administrator(struct sr_api *api, const struct sr_call *call)
 static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_call *call)
 {
     enum sr_api_error error = lists_administrators(api) ? SR_API_NONE : api_permits_root(api, call);
-    if (error == SR_API_NONE && (api_method_of(api, call->path)->flags & READS_ALL_KEYS) != 0) {
+    const struct api_method *method = api->methods[sr_method_find(call->path)->id];
+    if (error == SR_API_NONE && (method->flags & READS_ALL_KEYS) != 0) {
         return api_permits(api, call, SR_RIGHT_READ, all_keys, all_keys);
     }
     return error;

@@ -30,14 +30,7 @@ static void auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__A
 static void handle_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-    const ProtobufCMessageDescriptor *cases = change.base.descriptor;
-    for (size_t i = 0; i < cases->n_fields; i++) { /* each request type has its own case */
-        if (cases->fields[i].descriptor == message->descriptor) {
-            change.change_case = (Strongroom__AuthChange__ChangeCase)cases->fields[i].id;
-        }
-    }
-    sr_check(change.change_case != STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET);
-    change.enable = (Etcdserverpb__AuthEnableRequest *)message; /* the cases share a union */
+    sr_message_set_oneof(&change.base, message);
     auth_propose(api, call, &change);
 }
 
@@ -350,52 +343,27 @@ static void close_auth(void *state)
 
 static const struct api_method methods[] = {
     /* A client that knows only standbys needs a token to list the voters. */
-    {"/etcdserverpb.Auth/Authenticate", &etcdserverpb__authenticate_request__descriptor,
-     api_authenticate, .flags = ON_STANDBY | OPEN | LOGIN, .audit_name = "auth.login"},
-    {"/etcdserverpb.Auth/AuthEnable", &etcdserverpb__auth_enable_request__descriptor,
-     handle_auth_change, .flags = ROOT, .audit_name = "auth.enable"},
-    {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
-     handle_auth_disable, .flags = ROOT, .audit_name = "auth.disable"},
-    {"/etcdserverpb.Auth/AuthStatus", &etcdserverpb__auth_status_request__descriptor,
-     handle_auth_status, .flags = OPEN | LINEARIZABLE},
-    {"/etcdserverpb.Auth/UserAdd", &etcdserverpb__auth_user_add_request__descriptor,
-     handle_user_password, .flags = ROOT},
-    {"/etcdserverpb.Auth/UserGet", &etcdserverpb__auth_user_get_request__descriptor,
-     handle_user_get, .flags = LINEARIZABLE},
-    {"/etcdserverpb.Auth/UserList", &etcdserverpb__auth_user_list_request__descriptor,
-     handle_user_list, .flags = ROOT | LINEARIZABLE},
-    {"/etcdserverpb.Auth/UserDelete", &etcdserverpb__auth_user_delete_request__descriptor,
-     handle_auth_change, .flags = ROOT},
-    {"/etcdserverpb.Auth/UserChangePassword",
-     &etcdserverpb__auth_user_change_password_request__descriptor, handle_user_password,
-     .flags = ROOT, .audit_name = "auth.user_password"},
-    {"/etcdserverpb.Auth/UserGrantRole", &etcdserverpb__auth_user_grant_role_request__descriptor,
-     handle_auth_change, .flags = ROOT, .audit_name = "auth.user_grant"},
-    {"/etcdserverpb.Auth/UserRevokeRole", &etcdserverpb__auth_user_revoke_role_request__descriptor,
-     handle_auth_change, .flags = ROOT, .audit_name = "auth.user_revoke"},
-    {"/etcdserverpb.Auth/RoleAdd", &etcdserverpb__auth_role_add_request__descriptor,
-     handle_auth_change, .flags = ROOT},
-    {"/etcdserverpb.Auth/RoleGet", &etcdserverpb__auth_role_get_request__descriptor,
-     handle_role_get, .flags = LINEARIZABLE},
-    {"/etcdserverpb.Auth/RoleList", &etcdserverpb__auth_role_list_request__descriptor,
-     handle_role_list, .flags = ROOT | LINEARIZABLE},
-    {"/etcdserverpb.Auth/RoleDelete", &etcdserverpb__auth_role_delete_request__descriptor,
-     handle_auth_change, .flags = ROOT},
-    {"/etcdserverpb.Auth/RoleGrantPermission",
-     &etcdserverpb__auth_role_grant_permission_request__descriptor, handle_auth_change,
-     .flags = ROOT, .audit_name = "auth.role_grant"},
-    {"/etcdserverpb.Auth/RoleRevokePermission",
-     &etcdserverpb__auth_role_revoke_permission_request__descriptor, handle_auth_change,
-     .flags = ROOT, .audit_name = "auth.role_revoke"},
-    {"/strongroom.v1.Auth/RoleChangeRule", &strongroom__v1__role_change_rule_request__descriptor,
-     handle_auth_change, .flags = ROOT, .audit_name = "auth.role_rule"},
-    {"/strongroom.v1.Auth/RoleRules", &strongroom__v1__role_rules_request__descriptor,
-     handle_role_rules, .flags = LINEARIZABLE},
-    {"/strongroom.v1.Auth/UserClearPassword",
-     &strongroom__v1__user_clear_password_request__descriptor, handle_clear_password, .flags = ROOT,
-     .audit_name = "auth.user_password"},
-    {"/strongroom.v1.Auth/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
-     handle_user_unlock, .flags = ADMIN_ONLY | LINEARIZABLE, .audit_name = "auth.unlock"},
+    {SR_METHOD_AUTH_AUTHENTICATE, api_authenticate, .flags = ON_STANDBY | OPEN | LOGIN},
+    {SR_METHOD_AUTH_ENABLE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_DISABLE, handle_auth_disable, .flags = ROOT},
+    {SR_METHOD_AUTH_STATUS, handle_auth_status, .flags = OPEN | LINEARIZABLE},
+    {SR_METHOD_AUTH_USER_ADD, handle_user_password, .flags = ROOT},
+    {SR_METHOD_AUTH_USER_GET, handle_user_get, .flags = LINEARIZABLE},
+    {SR_METHOD_AUTH_USER_LIST, handle_user_list, .flags = ROOT | LINEARIZABLE},
+    {SR_METHOD_AUTH_USER_DELETE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_USER_CHANGE_PASSWORD, handle_user_password, .flags = ROOT},
+    {SR_METHOD_AUTH_USER_GRANT_ROLE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_USER_REVOKE_ROLE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_ADD, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_GET, handle_role_get, .flags = LINEARIZABLE},
+    {SR_METHOD_AUTH_ROLE_LIST, handle_role_list, .flags = ROOT | LINEARIZABLE},
+    {SR_METHOD_AUTH_ROLE_DELETE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_GRANT_PERMISSION, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_REVOKE_PERMISSION, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_CHANGE_RULE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_RULES, handle_role_rules, .flags = LINEARIZABLE},
+    {SR_METHOD_AUTH_USER_CLEAR_PASSWORD, handle_clear_password, .flags = ROOT},
+    {SR_METHOD_AUTH_USER_UNLOCK, handle_user_unlock, .flags = ADMIN_ONLY | LINEARIZABLE},
     {0},
 };
 

@@ -99,8 +99,10 @@ bool api_may_read_audit(struct sr_api *api, const struct sr_call *call);
 enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
 /* Whether the client's certificate identity is in cluster.administrators. */
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call);
-/* Describes the caller for a command. */
-void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret);
+/* Describes the caller for a command. Returns the result of api_identify. After an error, @ret has
+ * no user, and apply rejects a command that needs one. */
+enum sr_api_error api_fill_caller(struct sr_api *api, const struct sr_call *call,
+                                  Strongroom__Caller *ret);
 /* Whether the initial policy requires authentication, but the state has no policy yet. */
 bool api_awaits_authentication(const struct sr_api *api);
 /* Whether @session is still valid. @now_ms is wall-clock time. */

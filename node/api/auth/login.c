@@ -353,7 +353,7 @@ void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage
                             user == NULL ? NO_USER : user->password_revision, &ops);
     } else if (cached->number != 0 && !sr_access_has_failed(api_access(api), user->name) &&
                is_token_fresh(api, cached->number)) {
-        if (api->hooks->audit(api, call, message, AUDITED)) {
+        if (api->hooks->audit(api, call, message, SR_AUDITED_ALWAYS)) {
             reply_token(api, call, cached->number);
         }
     } else {

@@ -20,7 +20,7 @@
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/used_targets.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/policy/merge_action.h"
+#include "storage/state/pending/validate.h"
 
 /* Fails @call if the cluster is a rehearsal. */
 static bool is_rehearsal(struct sr_api *api, struct sr_call *call)
@@ -204,19 +204,12 @@ static void handle_discard(struct sr_api *api, struct sr_call *call, ProtobufCMe
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Backup/Status", &strongroom__v1__backup_status_request__descriptor,
-     handle_backup_status, .flags = ON_ANY | DIAGNOSTIC},
-    {"/strongroom.v1.Backup/Create", &strongroom__v1__backup_create_request__descriptor,
-     handle_backup_create, .flags = ADMIN_ONLY | AUDITED},
-    {"/strongroom.v1.Backup/RemoveTarget",
-     &strongroom__v1__backup_remove_target_request__descriptor, handle_backup_remove_target,
-     .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Backup/Witnesses", &strongroom__v1__backup_witnesses_request__descriptor,
-     handle_witnesses, .flags = OPEN | LINEARIZABLE},
-    {"/strongroom.v1.Backup/RecordMerge", &strongroom__v1__backup_record_merge_request__descriptor,
-     handle_record_merge, .flags = ADMIN_ONLY, .audit_name = "policy.merge"},
-    {"/strongroom.v1.Backup/Discard", &strongroom__v1__backup_discard_request__descriptor,
-     handle_discard, .flags = ADMIN_ONLY, .audit_name = "policy.discard"},
+    {SR_METHOD_BACKUP_STATUS, handle_backup_status, .flags = ON_ANY | DIAGNOSTIC},
+    {SR_METHOD_BACKUP_CREATE, handle_backup_create, .flags = ADMIN_ONLY},
+    {SR_METHOD_BACKUP_REMOVE_TARGET, handle_backup_remove_target, .flags = ADMIN_ONLY},
+    {SR_METHOD_BACKUP_WITNESSES, handle_witnesses, .flags = OPEN | LINEARIZABLE},
+    {SR_METHOD_BACKUP_RECORD_MERGE, handle_record_merge, .flags = ADMIN_ONLY},
+    {SR_METHOD_BACKUP_DISCARD, handle_discard, .flags = ADMIN_ONLY},
     {0},
 };
 

@@ -5,12 +5,14 @@
  */
 #include "node/api/blob/blob.h"
 
+#include "base/check.h"
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/subject_reads.h"
 #include "node/config/config.h"
 #include "proto/blob.pb-c.h"
 #include "proto/command.h"
+#include "proto/rejection.h"
 #include "proto/validate.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/shares/shares.h"
@@ -27,12 +29,11 @@ static const char *owner_of(const struct sr_call *call, const Strongroom__Caller
 bool api_resolve_blobs(struct sr_api *api, struct api_pending *pending,
                        Strongroom__Command *command)
 {
-    enum sr_api_error error = SR_API_NONE;
     struct sr_err err;
     int status = sr_blob_resolve(api->env->store, command, owner_of(pending->call, command->user),
-                                 &api->arena, &error, &err);
-    if (status == SR_INVALID) {
-        api_pending_fail(api, pending, error);
+                                 &api->arena, &err);
+    if (status == SR_COMMAND_REJECTED) {
+        api_pending_fail(api, pending, sr_rejection(status, &err));
     } else if (status != SR_OK) {
         api_fail_read(api, api_pending_drop(api, pending), &err);
     }
@@ -82,6 +83,20 @@ static void wipe_creation(struct api_pending *pending)
     sr_secret_wipe(pending->state, sizeof(struct creation));
 }
 
+static Strongroom__BlobChange make_change(Strongroom__BlobChange__ChangeCase kind,
+                                          Strongroom__BlobUpload *upload)
+{
+    switch (kind) {
+    case STRONGROOM__BLOB_CHANGE__CHANGE_CREATE:
+        return SR_BLOB_CHANGE(CREATE, create, upload);
+    case STRONGROOM__BLOB_CHANGE__CHANGE_WRITE:
+        return SR_BLOB_CHANGE(WRITE, write, upload);
+    default:
+        sr_check(kind == STRONGROOM__BLOB_CHANGE__CHANGE_ABORT);
+        return SR_BLOB_CHANGE(ABORT, abort, upload);
+    }
+}
+
 static void propose(struct sr_api *api, struct sr_call *call,
                     const Strongroom__V1__BlobUploadRequest *request,
                     Strongroom__BlobChange__ChangeCase kind)
@@ -93,7 +108,7 @@ static void propose(struct sr_api *api, struct sr_call *call,
     }
     Strongroom__Caller caller;
     SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
-    api_fill_caller(api, call, &caller);
+    (void)api_fill_caller(api, call, &caller);
     sr_blob_of_upload(sr_bytes_from(request->upload), owner_of(call, &caller),
                       sr_bytes_from(request->key), &blob);
     Strongroom__BlobUpload upload = STRONGROOM__BLOB_UPLOAD__INIT;
@@ -113,9 +128,7 @@ static void propose(struct sr_api *api, struct sr_call *call,
         upload.chunk = sr_binary_from(sr_buf_bytes(&chunk));
         upload.summary = (ProtobufCBinaryData){sizeof(summary), summary};
     }
-    Strongroom__BlobChange change = STRONGROOM__BLOB_CHANGE__INIT;
-    change.change_case = kind;
-    change.write = &upload; /* the three cases share one type */
+    Strongroom__BlobChange change = make_change(kind, &upload);
     Strongroom__Command command = SR_COMMAND(BLOB, blob, &change);
     call->has_request_id = false; /* a stored result of Create would lack the secret */
     if (kind != STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
@@ -171,7 +184,7 @@ static int pack_read(const Strongroom__V1__BlobReadRequest *request, struct sr_v
     SR_AUTO(sr_buf_close) struct sr_buf chunk = {0};
     response.mod_revision = request->revision;
     SR_TRY(sr_blob_find(view, sr_bytes_from(request->key), &response.mod_revision, &blob,
-                        &batch->error, &batch->err));
+                        &batch->err));
     response.size = (int64_t)blob.size;
     response.digest = (ProtobufCBinaryData){sizeof(blob.digest), blob.digest};
     if (request->limit > 0 && request->offset < response.size) {
@@ -191,11 +204,11 @@ static int read_blob(struct sr_api *api, struct api_pending *pending, struct sr_
 {
     const ProtobufCMessage *request = api_unpack_request(api, pending->call);
     api_access_refresh(api);
-    batch->error = request == NULL ? SR_API_TOO_MANY_REQUESTS
-                                   : api_permits_request(api, pending->call, request);
-    int status = batch->error == SR_API_NONE
+    enum sr_api_error error = request == NULL ? SR_API_TOO_MANY_REQUESTS
+                                              : api_permits_request(api, pending->call, request);
+    int status = error == SR_API_NONE
                      ? pack_read((const void *)request, view, &read_of(pending)->body, batch)
-                     : SR_INVALID;
+                     : sr_reject(&batch->err, error);
     sr_arena_reset(&api->arena);
     read_of(pending)->header_revision = sr_view_revision(view);
     return status;
@@ -256,17 +269,12 @@ static void close_blobs(void *state)
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Blob/Read", &strongroom__v1__blob_read_request__descriptor, handle_read,
-     .flags = 0, .flags_for = read_flags},
-    {"/strongroom.v1.Blob/Write", &strongroom__v1__blob_upload_request__descriptor, handle_write,
-     .flags = 0},
-    {"/strongroom.v1.Blob/Create", &strongroom__v1__blob_upload_request__descriptor, handle_create,
-     .flags = 0},
-    {"/strongroom.v1.Blob/Abort", &strongroom__v1__blob_upload_request__descriptor, handle_abort,
-     .flags = 0},
+    {SR_METHOD_BLOB_READ, handle_read, .flags = 0, .flags_for = read_flags},
+    {SR_METHOD_BLOB_WRITE, handle_write, .flags = 0},
+    {SR_METHOD_BLOB_CREATE, handle_create, .flags = 0},
+    {SR_METHOD_BLOB_ABORT, handle_abort, .flags = 0},
     /* Its subrequests are authorized. */
-    {SR_HTTP_BLOB_METHOD, &strongroom__v1__blob_upload_request__descriptor, api_blob_http,
-     .flags = OPEN},
+    {SR_METHOD_BLOB_HTTP, api_blob_http, .flags = OPEN},
     {0},
 };
 

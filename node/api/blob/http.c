@@ -44,24 +44,24 @@ static struct transfer *transfer_of(struct api_subrequest *subrequest)
     return sr_container(subrequest, struct transfer, subrequest);
 }
 
-static void send_request(struct transfer *transfer, const char *path,
+static void send_request(struct transfer *transfer, enum sr_method_id method,
                          const ProtobufCMessage *request)
 {
     transfer->has_sent = true;
     transfer->subrequest.wants_tick = false;
-    api_subrequest_send(&transfer->subrequest, path, request, transfer->subrequest.step);
+    api_subrequest_send(&transfer->subrequest, method, request, transfer->subrequest.step);
 }
 
 /* ---- Uploads ---- */
 
-static void send_upload(struct transfer *transfer, const char *path)
+static void send_upload(struct transfer *transfer, enum sr_method_id method)
 {
     Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
     request.key = sr_binary_from(sr_buf_bytes(&transfer->key));
     request.upload = (ProtobufCBinaryData){sizeof(transfer->upload), transfer->upload};
     request.offset = transfer->data.size > 0 ? transfer->offset : 0;
     request.data = sr_binary_from(sr_buf_bytes(&transfer->data));
-    send_request(transfer, path, &request.base);
+    send_request(transfer, method, &request.base);
 }
 
 static void abort_upload(struct api_subrequest *subrequest)
@@ -70,7 +70,7 @@ static void abort_upload(struct api_subrequest *subrequest)
     sr_buf_close(&transfer_of(subrequest)->data);
     subrequest->run_to_completion = true;
     subrequest->step = api_subrequest_free;
-    send_upload(transfer_of(subrequest), "/strongroom.v1.Blob/Abort");
+    send_upload(transfer_of(subrequest), SR_METHOD_BLOB_ABORT);
 }
 
 static void add_to_tag(struct transfer *transfer, const struct sr_call *call, struct sr_bytes data)
@@ -115,19 +115,19 @@ static void publish(struct transfer *transfer, const struct sr_http *http)
     transfer->is_complete = true;
     transfer->subrequest.request_id = transfer->request_id;
     transfer->subrequest.request_tag = transfer->tag;
-    send_request(transfer, "/etcdserverpb.KV/Txn", &txn.base);
+    send_request(transfer, SR_METHOD_KV_TXN, &txn.base);
 }
 
 static void continue_upload(struct transfer *transfer, struct sr_call *call)
 {
     if (!transfer->has_begun) {
-        send_upload(transfer, "/strongroom.v1.Blob/Create");
+        send_upload(transfer, SR_METHOD_BLOB_CREATE);
     } else if (!sr_call_reserve(call, 2 * SR_BLOB_CHUNK_BYTES)) { /* the data and its request */
         return;
     } else if (transfer->data.size == 0 && !call->http->receive(call, &transfer->data)) {
         (void)sr_call_reserve(call, 0);
     } else if (transfer->data.size > 0) {
-        send_upload(transfer, "/strongroom.v1.Blob/Write");
+        send_upload(transfer, SR_METHOD_BLOB_WRITE);
     } else {
         sr_buf_close(&transfer->data);
         publish(transfer, call->http);
@@ -184,7 +184,7 @@ static void continue_download(struct transfer *transfer, struct sr_call *call)
         request.revision = transfer->revision;
         request.offset = transfer->offset;
         request.limit = transfer->end - transfer->offset;
-        send_request(transfer, "/strongroom.v1.Blob/Read", &request.base);
+        send_request(transfer, SR_METHOD_BLOB_READ, &request.base);
     }
 }
 

@@ -185,8 +185,7 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
     }
 }
 
-/* The responses of MemberRemove, MemberUpdate, and MemberPromote have the same fields. */
-static void reply_changed(struct sr_api *api, struct sr_call *call, uint64_t member,
+static void reply_removed(struct sr_api *api, struct sr_call *call, uint64_t member,
                           const struct sr_result *result)
 {
     (void)result;
@@ -203,8 +202,16 @@ static void handle_member_remove(struct sr_api *api, struct sr_call *call,
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL) {
-        api_remove_member(api, call, membership, member->id, request->force, reply_changed);
+        api_remove_member(api, call, membership, member->id, request->force, reply_removed);
     }
+}
+
+static void reply_updated(struct sr_api *api, struct sr_call *call, uint64_t member,
+                          const struct sr_result *result)
+{
+    (void)result;
+    Strongroom__V1__MemberUpdateResponse response = STRONGROOM__V1__MEMBER_UPDATE_RESPONSE__INIT;
+    reply_member(api, call, member, &response.base, &response.member);
 }
 
 static void handle_member_update(struct sr_api *api, struct sr_call *call,
@@ -217,8 +224,16 @@ static void handle_member_update(struct sr_api *api, struct sr_call *call,
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL) {
         api_update_member(api, call, membership, member->id, request->peer_address, request->force,
-                          reply_changed);
+                          reply_updated);
     }
+}
+
+static void reply_promoted(struct sr_api *api, struct sr_call *call, uint64_t member,
+                           const struct sr_result *result)
+{
+    (void)result;
+    Strongroom__V1__MemberPromoteResponse response = STRONGROOM__V1__MEMBER_PROMOTE_RESPONSE__INIT;
+    reply_member(api, call, member, &response.base, &response.member);
 }
 
 static void handle_member_promote(struct sr_api *api, struct sr_call *call,
@@ -230,7 +245,7 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL) {
-        api_promote_member(api, call, membership, member->id, request->force, reply_changed);
+        api_promote_member(api, call, membership, member->id, request->force, reply_promoted);
     }
 }
 
@@ -335,21 +350,13 @@ static void close_admin(void *secret)
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Cluster/MemberStatus", &strongroom__v1__member_status_request__descriptor,
-     handle_member_status, .flags = ON_ANY | DIAGNOSTIC},
-    {"/strongroom.v1.Cluster/MemberAdd", &strongroom__v1__member_add_request__descriptor,
-     handle_member_add, .flags = ADMIN_ONLY, .audit_name = "cluster.add"},
-    {"/strongroom.v1.Cluster/MemberRemove", &strongroom__v1__member_remove_request__descriptor,
-     handle_member_remove, .flags = ADMIN_ONLY, .audit_name = "cluster.remove"},
-    {"/strongroom.v1.Cluster/MemberUpdate", &strongroom__v1__member_update_request__descriptor,
-     handle_member_update, .flags = ADMIN_ONLY, .audit_name = "cluster.update"},
-    {"/strongroom.v1.Cluster/MemberPromote", &strongroom__v1__member_promote_request__descriptor,
-     handle_member_promote, .flags = ADMIN_ONLY, .audit_name = "cluster.promote"},
-    {"/strongroom.v1.Cluster/Switchover", &strongroom__v1__switchover_request__descriptor,
-     api_switchover, .flags = ON_STANDBY | ADMIN_ONLY | LINEARIZABLE,
-     .audit_name = "cluster.switchover"},
-    {"/strongroom.v1.Cluster/Drain", &strongroom__v1__drain_request__descriptor, handle_drain,
-     .flags = ON_ANY | ADMIN_ONLY | AUDITED_ASYNC},
+    {SR_METHOD_CLUSTER_MEMBER_STATUS, handle_member_status, .flags = ON_ANY | DIAGNOSTIC},
+    {SR_METHOD_CLUSTER_MEMBER_ADD, handle_member_add, .flags = ADMIN_ONLY},
+    {SR_METHOD_CLUSTER_MEMBER_REMOVE, handle_member_remove, .flags = ADMIN_ONLY},
+    {SR_METHOD_CLUSTER_MEMBER_UPDATE, handle_member_update, .flags = ADMIN_ONLY},
+    {SR_METHOD_CLUSTER_MEMBER_PROMOTE, handle_member_promote, .flags = ADMIN_ONLY},
+    {SR_METHOD_CLUSTER_SWITCHOVER, api_switchover, .flags = ON_STANDBY | ADMIN_ONLY | LINEARIZABLE},
+    {SR_METHOD_CLUSTER_DRAIN, handle_drain, .flags = ON_ANY | ADMIN_ONLY},
     {0},
 };
 

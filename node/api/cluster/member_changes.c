@@ -34,8 +34,6 @@ const Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call
     return SR_TAKE(membership);
 }
 
-#define ETCD_SERVICE "/etcdserverpb."
-
 /* Returns etcd's error for a change that would lose the quorum. Its clients compare the text. */
 static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *membership,
                                            const struct sr_member_progress *progress, size_t count)
@@ -87,7 +85,7 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
     sr_log(SR_LOG_WARN, "audit", forced ? "safety rule overridden" : "membership change rejected",
            "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", call->actor,
            sr_rule_action_name(action), target, sr_rule_name(rule), reason);
-    if (rule == SR_RULE_QUORUM && strncmp(call->path, ETCD_SERVICE, strlen(ETCD_SERVICE)) == 0) {
+    if (rule == SR_RULE_QUORUM && !sr_method_is_own(sr_method_find(call->path)->id)) {
         sr_call_fail_api(call, etcd_quorum_error(membership, progress, count));
     } else if (!forced) {
         char text[SR_RULE_TEXT_MAX + 32];

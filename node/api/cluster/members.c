@@ -229,18 +229,12 @@ static void tick_cluster(struct sr_api *api, uint64_t now_ns)
 static const struct api_method methods[] = {
     /* Patroni lists members before it logs in. After a switchover, a client may know only standbys.
      */
-    {"/etcdserverpb.Cluster/MemberList", &etcdserverpb__member_list_request__descriptor,
-     handle_member_list, .flags = OPEN | ON_STANDBY},
-    {"/etcdserverpb.Cluster/MemberAdd", &etcdserverpb__member_add_request__descriptor,
-     handle_member_add, .flags = ADMIN_ONLY, .audit_name = "cluster.add"},
-    {"/etcdserverpb.Cluster/MemberRemove", &etcdserverpb__member_remove_request__descriptor,
-     handle_member_remove, .flags = ADMIN_ONLY, .audit_name = "cluster.remove"},
-    {"/etcdserverpb.Cluster/MemberUpdate", &etcdserverpb__member_update_request__descriptor,
-     handle_member_update, .flags = ADMIN_ONLY, .audit_name = "cluster.update"},
-    {"/etcdserverpb.Cluster/MemberPromote", &etcdserverpb__member_promote_request__descriptor,
-     handle_member_promote, .flags = ADMIN_ONLY, .audit_name = "cluster.promote"},
-    {"/etcdserverpb.Maintenance/MoveLeader", &etcdserverpb__move_leader_request__descriptor,
-     handle_move_leader, .flags = ADMIN_ONLY | AUDITED_ASYNC},
+    {SR_METHOD_ETCD_CLUSTER_MEMBER_LIST, handle_member_list, .flags = OPEN | ON_STANDBY},
+    {SR_METHOD_ETCD_CLUSTER_MEMBER_ADD, handle_member_add, .flags = ADMIN_ONLY},
+    {SR_METHOD_ETCD_CLUSTER_MEMBER_REMOVE, handle_member_remove, .flags = ADMIN_ONLY},
+    {SR_METHOD_ETCD_CLUSTER_MEMBER_UPDATE, handle_member_update, .flags = ADMIN_ONLY},
+    {SR_METHOD_ETCD_CLUSTER_MEMBER_PROMOTE, handle_member_promote, .flags = ADMIN_ONLY},
+    {SR_METHOD_MAINTENANCE_MOVE_LEADER, handle_move_leader, .flags = ADMIN_ONLY},
     {0},
 };
 

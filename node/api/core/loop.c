@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Connects the API to its event loop. Results are matched to pending calls by sequence number; then
- * subrequests, reads, and services run.
+ * Connects the client API to one event loop, which calls this file for four kinds of events:
+ *
+ *   - A call has arrived, and is dispatched.
+ *   - The mailbox has messages. Most are results from other threads, such as of an applied command.
+ *     Each resumes the pending (suspended) call that has its sequence number.
+ *   - Another thread has woken the loop, because there may be something to send.
+ *   - A tick, ten times per second, checks the node's state and the timeouts.
+ *
+ * Everything here runs on the loop's thread, so it needs no lock, and must not block. A result's
+ * sequence number can come from the Raft log, and so from another member. So it is checked against
+ * what its call waits for, although a forged result for a call that waits for the cluster cannot be
+ * recognized.
  */
 #include "base/clock.h"
 #include "node/api/core/internal.h"
@@ -11,11 +21,13 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
-/* Covers an election. Afterward, a standby without a leader rejects calls instead of holding them.
- */
+/* For how long a standby, which is a nonvoting member in another region, relies on the leader's
+ * last report. That covers an election. Afterward, it rejects calls instead of holding them. */
 #define STANDBY_PROGRESS_AGE_MS_MAX 4000
 
-/* Records the result of a read index that was requested at @requested_ms. */
+/* Records the result of a read index, which shows that this node has all that was committed before
+ * @requested_ms. Authorization uses that time to limit the age of its permissions. A time in the
+ * future can only be forged, and would disable the limit. */
 static void confirm(struct sr_api *api, const struct sr_result *result, uint64_t requested_ms)
 {
     if (result->error == SR_API_NONE && requested_ms > api->confirmed_ms &&
@@ -26,12 +38,16 @@ static void confirm(struct sr_api *api, const struct sr_result *result, uint64_t
 
 static void handle_result(struct sr_api *api, struct sr_result *result)
 {
+    /* This read index belongs to no call, and has the time of its request in the sequence
+     * number. */
     if ((result->sequence & API_CONFIRMATION) != 0) {
         confirm(api, result, result->sequence & ~API_CONFIRMATION);
         return;
     }
     struct api_pending *pending = api_pending_find(api, result->sequence);
     if (pending == NULL) {
+        /* A canceled write can keep its slot until now, so that canceling does not evade the limit
+         * on writes in progress. */
         api_pending_settle(api, result->sequence);
         return; /* the call was canceled or has timed out */
     }
@@ -43,6 +59,8 @@ static void handle_result(struct sr_api *api, struct sr_result *result)
     }
     pending->has_result = true;
     confirm(api, result, pending->read_index_ms);
+    /* Some calls handle errors themselves, such as a write that is retried if it was built from
+     * outdated state. A call without resume is a read that has waited only for this result. */
     if (result->error != SR_API_NONE && !pending->ops->handles_errors) {
         api_pending_fail(api, pending, result->error);
     } else if (pending->ops->resume != NULL) {
@@ -54,6 +72,7 @@ static void handle_result(struct sr_api *api, struct sr_result *result)
 
 static void handle_msg(struct sr_api *api, struct sr_msg *msg)
 {
+    /* This message only causes an iteration. It is part of the struct, and is not freed. */
     if (msg == &api->wakeup) {
         api->wakeup_posted = false;
         return;
@@ -63,11 +82,15 @@ static void handle_msg(struct sr_api *api, struct sr_msg *msg)
             return;
         }
     }
+    /* The core checks no type here, so a service must claim each message of its own above. Any
+     * other is taken for a result. */
     struct sr_result *result = sr_container(msg, struct sr_result, msg);
     handle_result(api, result);
     sr_result_free(result);
 }
 
+/* Pacing follows the reads, because a finished read can free capacity for a delayed call of its
+ * identity. */
 static void poll_services(struct sr_api *api)
 {
     api_reads_poll(api);
@@ -83,14 +106,17 @@ static void on_msg(void *arg, struct sr_msg *list)
 {
     while (list != NULL) {
         struct sr_msg *msg = list;
+        /* Handling a message can free it. */
         list = list->next;
         handle_msg(arg, msg);
     }
+    /* Reads run after all results, so that they can share one view of the store. */
     api_subrequests_poll(arg);
     poll_services(arg);
 }
 
-/* Switches to the newest environment. Runs between calls, so that each sees one configuration. */
+/* Switches to the newest environment, which a reload has appended. This runs between calls, so that
+ * no handler sees two configurations. */
 static void refresh_env(struct sr_api *api)
 {
     while (api->env->next != NULL) {
@@ -125,8 +151,11 @@ static void refresh_role(struct sr_api *api)
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
     api->is_learner = info.role != SR_ROLE_VOTER;
+    /* A switchover first makes a standby a voter in the membership, and only later in Raft. The
+     * flag is kept in between, or the node would reject calls. */
     api->is_standby = api->is_learner && (api->is_standby || is_standby(api->env));
-    /* etcd's clients do not retry a write that a learner rejects (decision 0118). */
+    /* A standby that has caught up serves all calls, because etcd's clients do not retry a write
+     * that a learner rejects (decision 0118). */
     api->forwards = api->is_standby && is_current(api->env);
 }
 
@@ -135,6 +164,8 @@ static void on_tick(void *arg, uint64_t now_ns)
     struct sr_api *api = arg;
     refresh_env(api);
     if (api_store_failed(api)) {
+        /* A failed store applies nothing more, so no call waits for its timeout. The streams that
+         * ignore the node's state, such as health watches, remain, and still need their tick. */
         api_pending_fail_all(api, SR_API_STORE_FAILED);
         api_streams_fail_all(api, SR_API_STORE_FAILED);
         api_streams_tick(api, now_ns);
@@ -146,14 +177,20 @@ static void on_tick(void *arg, uint64_t now_ns)
             (*at)->tick(api, now_ns);
         }
     }
+    /* Pacing precedes the timeouts, so that a call that it has delayed for too long fails with an
+     * error that names the exhausted resource. */
     api_pacing_poll(api, api_dispatch);
     api_pending_expire(api, now_ns);
     api_streams_tick(api, now_ns);
     api_workers_reap(api, false);
+    /* This releases the reads that wait for time or memory, so it precedes the poll that runs
+     * them. */
     api_reads_tick(api);
     poll_services(api);
 }
 
+/* A wakeup carries no message, so each possible cause is checked: a prefetched get, data for a
+ * stream, this loop's turn to run delayed calls, or an event of a service. */
 static void on_wake(void *arg)
 {
     struct sr_api *api = arg;
@@ -171,6 +208,8 @@ static void on_drain(void *arg)
 {
     struct sr_api *api = arg;
     api->is_draining = true;
+    /* Streams such as watches do not end by themselves, and would delay the shutdown. The services
+     * come first, so that watchers still get their last events. */
     for (const struct api_service *const *at = api->services; *at != NULL; at++) {
         if ((*at)->drain != NULL) {
             (*at)->drain(api);
@@ -191,6 +230,8 @@ static void on_call(void *arg, struct sr_call *call)
     api_dispatch(api, call, 0);
 }
 
+/* Returns the account that limits the caller's connections and open calls. Unidentified callers all
+ * have the share without a name, which is never limited. */
 static struct sr_rpc_account *account_of(void *arg, const struct sr_call *call)
 {
     struct sr_api *api = arg;
@@ -199,10 +240,13 @@ static struct sr_rpc_account *account_of(void *arg, const struct sr_call *call)
     return share->name[0] != 0 ? &api_identity_get(api, share)->account : NULL;
 }
 
+/* The RPC server passes the messages of a stream one at a time. An unknown method counts as unary,
+ * and dispatch then rejects it. */
 static bool is_stream(void *arg, const char *path)
 {
-    const struct api_method *method = api_method_of(arg, path);
-    return method != NULL && (method->flags & STREAM) != 0;
+    const struct sr_api *api = arg;
+    const struct sr_method *method = sr_method_find(path);
+    return method != NULL && (api->methods[method->id]->flags & STREAM) != 0;
 }
 
 static void on_half_close(void *arg, struct sr_call *call)
@@ -241,11 +285,31 @@ struct sr_rpc_handler api_rpc_handler(struct sr_api *api)
                                    .arg = api};
 }
 
+/* The comparison is strict, because slot 0 of the metrics is not assigned to a method. */
+_Static_assert(SR_METHOD_COUNT < SR_RPC_METHODS_MAX, "each method needs a slot for its metrics");
+
+/* Fills sr_api.methods. Each declared method must have exactly one row: dispatch does not expect a
+ * missing one, and a second one would silently replace the permissions of the first. */
+static void index_methods(struct sr_api *api)
+{
+    size_t methods_with_handler = 0;
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        for (const struct api_method *method = (*at)->methods; method->handle != NULL; method++) {
+            sr_check(api->methods[method->id] == NULL);
+            api->methods[method->id] = method;
+            methods_with_handler++;
+        }
+    }
+    sr_check(methods_with_handler == SR_METHOD_COUNT);
+}
+
 struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox,
                         const struct api_service *const *services, const struct api_hooks *hooks)
 {
+    /* A missing security step must fail at startup, and not at some later call. */
     sr_check(hooks->authenticate && hooks->authorize && hooks->audit && hooks->rejected &&
-             hooks->prepare && hooks->encode && hooks->is_stale && hooks->share_of);
+             hooks->prepare && hooks->encode && hooks->is_stale && hooks->share_of &&
+             hooks->is_audit_enabled);
     struct sr_api *api = sr_zalloc(sizeof(*api));
     *api = (struct sr_api){
         .env = env, .hooks = hooks, .services = services, .origin = origin, .mailbox = mailbox};
@@ -257,23 +321,21 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
         sr_list_init(lists[i]);
     }
     sr_arena_init(&api->arena, (size_t)SR_UNPACK_BYTES_MAX);
+    /* No loop has this origin, so the results of its commands are discarded. */
     sr_random_bytes(&api->async_origin, sizeof(api->async_origin));
     api->prefetcher = env->prefetches ? api_prefetcher_new(env->store, mailbox) : NULL;
     refresh_role(api);
     api_header_init(api);
-    size_t methods = 0;
+    index_methods(api);
     for (size_t i = 0; services[i] != NULL; i++) {
         sr_check(i < API_SERVICES_MAX);
         api->states[i] = services[i]->open != NULL ? services[i]->open(api) : NULL;
-        for (const struct api_method *method = services[i]->methods; method->path != NULL;
-             method++) {
-            methods++;
-        }
     }
-    sr_check(methods < SR_RPC_METHODS_MAX); /* each needs a slot for its metrics */
     return api;
 }
 
+/* Other loops, workers, and the prefetcher all wake this loop's mailbox, so this must run before
+ * that is freed. It can be repeated. */
 void api_join_threads(struct sr_api *api)
 {
     api_pacing_stop(api);
@@ -284,6 +346,8 @@ void api_join_threads(struct sr_api *api)
 
 void api_close(struct sr_api *api)
 {
+    /* Each part is closed before what it refers to: subrequests own pending calls, those use the
+     * state of their services, and all of them charge identities. */
     api_subrequests_close(api);
     api_join_threads(api);
     api_pending_close(api);

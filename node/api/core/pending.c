@@ -1,7 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The table of pending calls. Slots are allocated in blocks and never move. The slot that has been
- * free the longest is used next.
+ * Keeps the pending calls of one client loop: those that are suspended until another thread posts a
+ * result, such as of an applied command.
+ *
+ * A call can be canceled or time out first, so a result cannot carry a pointer to it. It carries a
+ * sequence number, whose low bits select a slot, and whose other bits count the uses of that slot.
+ * A late result therefore matches nothing. A slot is in one of three states:
+ *
+ *   - Free: it has no identity, and is in api->unused. The one that has been free the longest is
+ *     used next.
+ *   - Pending: it has a call, and is in api->waiting, or in api->reading once a read is scheduled.
+ *   - Canceled: it has an identity but no call, and stays in api->waiting until its command has a
+ *     result, or until the timeout.
+ *
+ * The identity is the caller's user or certificate, whose share of the node limits its calls in
+ * progress. Slots are allocated in blocks and never move, because calls and lists point to them.
  */
 #include <string.h>
 
@@ -17,6 +30,8 @@
 _Static_assert(SR_CALLS_WAITING_MAX <= SLOT_MASK + 1, "every slot has a number");
 _Static_assert(SR_CALLS_WAITING_MAX % API_SLOTS_PER_BLOCK == 0, "whole blocks");
 
+/* Discards the progress of a read that must wait, or whose call ends. An identity may run only a
+ * few long reads at a time, so a read that kept its place would block the others. */
 void api_pending_restart(struct api_pending *pending)
 {
     if (pending->is_reading) {
@@ -27,6 +42,8 @@ void api_pending_restart(struct api_pending *pending)
     }
 }
 
+/* Adds the slot to what its identity has in progress, or removes it. A call that pacing has delayed
+ * or exempted is not admitted, and does not count. */
 static void count_in_share(const struct api_pending *pending, int64_t sign)
 {
     if (pending->is_admitted) {
@@ -39,6 +56,7 @@ static void free_slot(struct sr_api *api, struct api_pending *pending)
 {
     sr_check(pending->identity != NULL);
     count_in_share(pending, -1);
+    /* Delayed calls of this identity, on any loop, may be waiting for this one to finish. */
     if (pending->identity->share->turn_count > 0) {
         api_identity_wake(pending->identity);
     }
@@ -47,7 +65,8 @@ static void free_slot(struct sr_api *api, struct api_pending *pending)
     sr_list_append(&api->unused, &pending->age);
 }
 
-/* Returns any slot that has a call, or NULL. Frees those of canceled calls on the way. */
+/* Returns any slot that has a call, or NULL. Frees those of canceled calls on the way, including
+ * one that the caller has just dropped, so that a loop over this function empties both lists. */
 static struct api_pending *any_pending(struct sr_api *api)
 {
     while (!sr_list_is_empty(&api->waiting)) {
@@ -88,6 +107,20 @@ static bool add_block(struct sr_api *api)
     return true;
 }
 
+/* Keeps api->waiting in the order of expiry after a reload has shortened the timeout. The older
+ * calls get the deadline of @newest, which would otherwise expire late, behind them. Sorting it in
+ * instead would traverse all of them for each new call. */
+static void limit_older_deadlines(struct sr_api *api, const struct api_pending *newest)
+{
+    for (struct sr_list *at = newest->age.previous; at != &api->waiting; at = at->previous) {
+        struct api_pending *older = sr_container(at, struct api_pending, age);
+        if (older->expires_ns <= newest->expires_ns) {
+            return;
+        }
+        older->expires_ns = newest->expires_ns;
+    }
+}
+
 struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
                                     const struct api_pending_ops *ops)
 {
@@ -98,19 +131,24 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     struct api_pending *pending = sr_container(api->unused.next, struct api_pending, age);
     sr_list_remove(&pending->age);
     sr_list_append(&api->waiting, &pending->age);
+    /* This counts the use, and leaves the slot's bits unchanged. */
     pending->sequence += SLOT_MASK + 1;
     pending->call = call;
     pending->ops = ops;
+    /* These are copied, because the slot can outlive the call, and must return what it has
+     * charged. */
     pending->identity = call->identity;
     pending->is_admitted = call->is_admitted;
     pending->weight = call->weight;
     pending->is_proposed = false;
     count_in_share(pending, 1);
+    /* A call that runs again must keep its count, or it could be retried without end. */
     pending->tries = api->tries;
     pending->has_result = false;
     pending->read_index_ms = 0;
     pending->expires_ns =
         sr_clock_monotonic_ns() + (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
+    limit_older_deadlines(api, pending);
     call->state = pending;
     return pending;
 }
@@ -118,6 +156,7 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
 static struct api_pending *find_slot(struct sr_api *api, uint64_t sequence)
 {
     size_t slot = sequence & SLOT_MASK;
+    /* The number can come from a command of another member, so it may name any slot. */
     if (slot / API_SLOTS_PER_BLOCK >= api->block_count) {
         return NULL;
     }
@@ -132,6 +171,8 @@ struct api_pending *api_pending_find(struct sr_api *api, uint64_t sequence)
     return pending != NULL && pending->call != NULL ? pending : NULL;
 }
 
+/* Frees a canceled slot when its command's result arrives, because the command is then no longer in
+ * progress. */
 void api_pending_settle(struct sr_api *api, uint64_t sequence)
 {
     struct api_pending *pending = find_slot(api, sequence);
@@ -148,12 +189,16 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
     if (pending->ops->destroy != NULL) {
         pending->ops->destroy(pending);
     }
+    /* Even a slot that is kept below leaves api->writes, because the check for overload reads the
+     * call of the oldest write there. */
     api->write_count -= pending->is_write;
     pending->is_write = false;
     call->state = NULL;
     pending->call = NULL;
     sr_list_remove(&pending->link);
-    /* Canceling a call does not stop its command, which therefore still counts as in progress. */
+    /* Canceling a call does not stop its command, which therefore still counts as in progress.
+     * Otherwise a limited client could queue any number of expensive writes by canceling each at
+     * once. The slot is freed now if it counts toward no limit, or if no command is outstanding. */
     if (!pending->is_admitted || !pending->is_proposed || pending->has_result ||
         !sr_share_is_limited(pending->identity->share)) {
         free_slot(api, pending);
@@ -161,6 +206,7 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
     return call;
 }
 
+/* A stream is failed as a whole, or its service would keep a pointer to the finished call. */
 static void fail_call(struct sr_api *api, struct sr_call *call, enum sr_api_error error)
 {
     if (call->stream != NULL) {
@@ -170,6 +216,8 @@ static void fail_call(struct sr_api *api, struct sr_call *call, enum sr_api_erro
     }
 }
 
+/* Unlike api_pending_add, this fails the call if no slot is free. A watch stream uses that function
+ * instead, because failing its call would end all of its watchers. */
 struct api_pending *api_suspend(struct sr_api *api, struct sr_call *call,
                                 const struct api_pending_ops *ops)
 {
@@ -185,17 +233,24 @@ void api_pending_fail(struct sr_api *api, struct api_pending *pending, enum sr_a
     fail_call(api, api_pending_drop(api, pending), error);
 }
 
+/* Scheduled reads are not checked. The timeout is meant for consensus, and a large read can take
+ * longer. */
 void api_pending_expire(struct sr_api *api, uint64_t now_ns)
 {
+    /* The oldest call expires first, which limit_older_deadlines ensures. */
     while (!sr_list_is_empty(&api->waiting)) {
         struct api_pending *oldest = sr_container(api->waiting.next, struct api_pending, age);
         if (oldest->expires_ns > now_ns) {
             return;
         }
+        /* A canceled call's command can be lost, and never have a result. Its slot would then count
+         * against the identity forever. */
         if (oldest->call == NULL) {
             free_slot(api, oldest);
             continue;
         }
+        /* Some waits have a more precise error. For example, a call that pacing has delayed has had
+         * no effect, whereas a timeout leaves that open. */
         enum sr_api_error error = oldest->ops->timeout_error;
         api_pending_fail(api, oldest, error != SR_API_NONE ? error : SR_API_TIMED_OUT);
     }
@@ -205,6 +260,8 @@ void api_pending_fail_all(struct sr_api *api, enum sr_api_error error)
 {
     struct api_pending *pending = NULL;
     while ((pending = any_pending(api)) != NULL) {
+        /* A proposed command can still be committed, so its client must not conclude that it
+         * failed. */
         api_pending_fail(api, pending,
                          pending->ops->source == API_FROM_APPLY ? SR_API_OUTCOME_UNKNOWN : error);
     }

@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs lookups on a small pool of threads, only to load their pages. A lookup shares nothing with
- * its call, which may be canceled meanwhile.
+ * Keeps the disk reads of gets off a client loop (decision 0102).
+ *
+ * The database is mapped into memory, so an uncached page blocks the loop and all its connections.
+ * Once the loop has had such a major page fault, a small pool of threads first looks up the key of
+ * each get, only to load its pages. The loop then serves the get as usual. The detour costs time,
+ * so it ends after a number of lookups without a fault.
+ *
+ * The threads discard their results, and so need no permission checks. A lookup shares nothing with
+ * its call, which may be canceled meanwhile. Correctness never depends on one, so at any limit or
+ * error the loop just reads directly. Ranges are not prefetched, and still wait for the disk on the
+ * loop.
  */
 #include "node/api/core/prefetch.h"
 
@@ -15,7 +24,8 @@
 #include "base/thread.h"
 #include "proto/limits.h"
 
-/* Each needs a view, and there are at most eight loops. */
+/* Each thread needs one of the store's limited number of views, and up to eight loops have a
+ * pool. */
 #define THREADS_MAX 8
 
 struct lookup {
@@ -46,6 +56,8 @@ struct api_prefetcher {
 static long major_faults(void)
 {
     struct rusage usage = {0};
+    /* Only this thread's faults count. Those of a backup, for example, do not show that gets wait
+     * for the disk. */
     (void)getrusage(RUSAGE_THREAD, &usage);
     return usage.ru_majflt;
 }
@@ -63,6 +75,7 @@ static struct lookup *pop(struct sr_list *list)
 
 static void free_lookup(struct lookup *lookup)
 {
+    /* The key of a record can identify a person. */
     sr_secret_wipe(lookup->key, lookup->request.key.len);
     sr_free(lookup);
 }
@@ -76,9 +89,9 @@ static void run_lookup(struct sr_store *store, struct lookup *lookup)
     struct sr_view *view = NULL;
     struct sr_err err = {0};
     if (sr_view_open(store, &view, &err) == SR_OK) {
-        enum sr_api_error error = SR_API_NONE;
         struct sr_range *range = sr_range_new(&lookup->request);
-        (void)sr_range_step(range, view, SR_READ_BATCH_KEYS, &error, &err);
+        /* The request is for a single key, so one batch covers it. */
+        (void)sr_range_step(range, view, SR_READ_BATCH_KEYS, &err);
         sr_range_free(range);
         sr_view_close(view);
     }
@@ -98,6 +111,8 @@ static void *run_thread(void *arg)
         pthread_mutex_unlock(&prefetcher->mutex);
         run_lookup(prefetcher->store, lookup);
         pthread_mutex_lock(&prefetcher->mutex);
+        /* The loop empties the whole list, so only the first entry needs a wakeup. It cannot look
+         * before the append, because the mutex is held. */
         if (sr_list_is_empty(&prefetcher->finished)) {
             sr_mailbox_wake(prefetcher->mailbox);
         }
@@ -134,6 +149,8 @@ void api_prefetcher_free(struct api_prefetcher *prefetcher)
         sr_check(pthread_join(prefetcher->threads[i], NULL) == 0);
     }
     struct lookup *lookup = NULL;
+    /* The threads have exited, so this needs no lock. The loop is closing, and drops the calls of
+     * these lookups itself. */
     while ((lookup = pop(&prefetcher->queued)) != NULL ||
            (lookup = pop(&prefetcher->finished)) != NULL) {
         free_lookup(lookup);
@@ -152,7 +169,9 @@ void api_prefetcher_check_faults(struct api_prefetcher *prefetcher)
     }
 }
 
-/* Adds a thread if all are busy. False: there is none, and none can be started. */
+/* Adds a thread if all are busy. False: there is none, and none can be started. Several threads let
+ * the disk reads of different gets overlap. They start on demand, so a loop that never faults has
+ * none. */
 static bool ensure_thread(struct api_prefetcher *prefetcher)
 {
     size_t count = prefetcher->thread_count;
@@ -166,6 +185,8 @@ static bool ensure_thread(struct api_prefetcher *prefetcher)
 bool api_prefetcher_start(struct api_prefetcher *prefetcher,
                           const Etcdserverpb__RangeRequest *request, uint64_t sequence)
 {
+    /* Each lookup has a copy of its key, and stays queued even if its call is canceled. The two
+     * limits bound that memory. */
     if (prefetcher->left == 0 || request->range_end.len > 0 ||
         request->key.len > API_PREFETCH_KEY_BYTES_MAX ||
         prefetcher->unfinished == API_PREFETCH_LOOKUPS_MAX || !ensure_thread(prefetcher)) {
@@ -173,8 +194,11 @@ bool api_prefetcher_start(struct api_prefetcher *prefetcher,
     }
     struct lookup *lookup = sr_zalloc(sizeof(*lookup) + request->key.len);
     lookup->sequence = sequence;
+    /* The options are copied too, because the revision, for example, determines which pages the get
+     * will read. */
     lookup->request = *request;
     lookup->request.key.data = memcpy(lookup->key, request->key.data, request->key.len);
+    /* The field is empty, but could still point into the call's memory. */
     lookup->request.range_end.data = NULL;
     sr_list_init(&lookup->link);
     prefetcher->unfinished++;
@@ -196,11 +220,15 @@ void api_prefetcher_poll(struct api_prefetcher *prefetcher,
             return;
         }
         prefetcher->unfinished--;
+        /* The loop itself has no faults while prefetching works, so those of the threads keep it
+         * on. */
         if (lookup->has_faulted) {
             prefetcher->left = API_PREFETCH_WARM_LOOKUPS;
         } else if (prefetcher->left > 0) {
             prefetcher->left--;
         }
+        /* The loop finds the call by its sequence number, which matches nothing if the call was
+         * canceled. */
         done(arg, lookup->sequence);
         free_lookup(lookup);
     }

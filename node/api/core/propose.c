@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes commands. The result arrives when this node applies the command, or when consensus
- * rejects it.
+ * Proposes commands, which are the operations in the Raft log, for the calls of one client loop:
+ *
+ *   1. Reject the call if the node is overloaded. In the queue, it would time out with an unknown
+ *      outcome, whereas a rejection has no effect, and can be retried.
+ *   2. Suspend the call. The command gets the loop's origin and the call's sequence number, which
+ *      route its result back.
+ *   3. Add the caller and the time, because apply must do the same on every node. Then compress and
+ *      encrypt the values.
+ *   4. Check the caller's share of the node's resources, and pass the command to consensus.
+ *
+ * The result arrives when this node applies the command, or when consensus rejects it. A hook that
+ * returns false has already failed the call, or has arranged its retry.
  */
 #include "base/clock.h"
 #include "node/api/core/internal.h"
@@ -11,10 +21,12 @@
 #include "proto/validate.h"
 #include "storage/encryption/aead.h"
 
-/* Writes are rejected while more entries than this are committed but not applied, as in etcd. */
+/* All commands of calls, including administration, are rejected while more entries than this are
+ * committed but not applied, as in etcd. */
 #define BACKLOG_ENTRIES_MAX 5000
-/* Each retry of a write takes yet another concurrent state change, such as an erasure, or another
- * full log entry. */
+/* Limits the retries in on_applied. Each needs yet another concurrent change of the state, such as
+ * an erasure, or another full log entry, so the limit is rarely reached. The client then gets the
+ * last error. */
 #define TRIES_MAX 64
 
 static bool is_apply_lagging(const struct sr_api *api)
@@ -24,8 +36,9 @@ static bool is_apply_lagging(const struct sr_api *api)
     return info.commit_index > info.applied_index + BACKLOG_ENTRIES_MAX;
 }
 
-/* Whether @command is a client's write of records. Only those are rejected under overload, so that
- * leases, locks, logins, and administration keep working. */
+/* Whether @command is a client's write of records. Only those are subject to is_overloaded, so that
+ * leases, locks, logins, and administration keep working. A lock is written by subrequests, which
+ * the API makes on the client's behalf. */
 static bool is_plain_write(const struct sr_call *call, const Strongroom__Command *command)
 {
     return (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
@@ -34,8 +47,8 @@ static bool is_plain_write(const struct sr_call *call, const Strongroom__Command
            !api_is_subrequest(call);
 }
 
-/* A long queue alone is a burst, and a slow one alone is an election or a pause of the disk
- * (decision 0108). */
+/* Whether the queue of writes is both long and slow. A long queue alone is a harmless burst, and a
+ * slow one alone is an election or a pause of the disk (decision 0108). */
 static bool is_overloaded(const struct sr_api *api)
 {
     if (api->write_count < API_OVERLOAD_WRITES) {
@@ -50,11 +63,16 @@ static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command
                                 struct api_pending *pending)
 {
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    /* These are repeated outside the packed command, so that consensus can address a rejection
+     * without unpacking it. */
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;
     enum sr_api_error error = sr_command_pack(command, &proposal->command);
+    /* Consensus owns the proposal from now on, unless its queue is full. */
     if (error == SR_API_NONE && sr_consensus_propose(api->env->consensus, proposal)) {
         if (pending != NULL) {
+            /* Canceling the call no longer stops the command. With this flag, it still counts
+             * toward the caller's limit on writes in progress. */
             pending->is_proposed = true;
         }
         return SR_API_NONE;
@@ -63,9 +81,13 @@ static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command
     return error != SR_API_NONE ? error : SR_API_TOO_MANY_REQUESTS;
 }
 
+/* This is for the node's own commands, which are audit events and the upkeep of sessions. They are
+ * not a client's writes, and so skip the hooks and the checks of overload and shares. */
 enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
                                        struct api_pending *pending)
 {
+    /* A command without a call gets another origin, so that its result cannot match a pending
+     * one. */
     command->origin = pending != NULL ? api->origin : api->async_origin;
     command->sequence = pending != NULL ? pending->sequence : ++api->async_sequence;
     command->wall_ms = sr_clock_wall_ms();
@@ -76,6 +98,8 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
                                      Strongroom__Command *command,
                                      const struct api_pending_ops *ops)
 {
+    /* API_FROM_APPLY makes the call report an unknown outcome if the store fails, because its
+     * command may still be committed. */
     sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET &&
              ops->source == API_FROM_APPLY);
     bool is_write = is_plain_write(call, command);
@@ -85,21 +109,27 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return NULL;
     }
+    /* The command points to these two. They can be on the stack, because submit packs a copy, but
+     * the caller must not use those fields afterward. */
     uint8_t request_id[SR_REQUEST_ID_BYTES];
     Strongroom__Caller caller;
     command->origin = api->origin;
     command->sequence = pending->sequence;
     command->actor = sr_unconst(call->actor);
     command->wall_ms = sr_clock_wall_ms();
+    /* With a request ID, apply recognizes the retry of a write, and returns the stored result. */
     api_request_set_id(call, command, request_id);
     if (!api->hooks->prepare(api, pending, command, &caller)) {
         return NULL;
     }
+    /* The limit applies to the command, including the fields added above, with the values as the
+     * client has sent them. After compression, it would depend on their content. */
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
                                                api->env->policy->client.max_request_bytes);
     if (error == SR_API_NONE && !api->hooks->encode(api, pending, command)) {
         return NULL;
     }
+    /* This follows the encoding, which finds out whether the command needs a new subject key. */
     enum sr_resource lacking = api_lacking_resource(call->identity, command);
     if (lacking != SR_RESOURCES) {
         api_fail_share(api_pending_drop(api, pending), SR_API_SHARE_EXCEEDED, lacking);
@@ -114,20 +144,25 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
         sr_list_append(&api->writes, &pending->link);
         api->write_count++;
     }
-    call->on_fail = NULL; /* apply audits the outcome */
+    /* Apply audits the outcome from now on, so a failure must not be audited here as well. */
+    call->on_fail = NULL;
     return pending;
 }
 
 static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     unsigned tries = pending->tries + 1;
-    bool retries =
-        result->error != SR_API_NONE && tries < TRIES_MAX &&
-        (result->error == SR_API_ENTRY_FULL || api->hooks->is_stale(pending, result->error));
+    /* Apply has changed nothing if the other commands of the log entry had used up its budget, or
+     * if the command was built from outdated state. Neither is the client's fault, so the call runs
+     * through the whole pipeline again, which builds a new command. */
+    bool retries = result->error != SR_API_NONE && tries < TRIES_MAX &&
+                   (sr_api_error_defers_command(result->error) ||
+                    api->hooks->is_stale(pending, result->error));
     struct sr_call *call = api_pending_drop(api, pending);
     if (retries) {
         api_dispatch(api, call, tries);
     } else if (sr_api_error_has_detail(result->error)) {
+        /* For these errors, the body is not a response, but the rest of the error's message. */
         SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
         sr_buf_append_text(&text, sr_api_error_text(result->error));
         sr_buf_append(&text, result->body.data, result->body.size);
@@ -137,7 +172,9 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
         sr_call_fail_api(call, result->error);
     } else if (result->body.size > API_COPIED_BYTES_MAX &&
                !sr_call_reserve(call, result->body.size)) {
-        sr_call_fail_api(call, SR_API_RESULT_NOT_STORED); /* the write has taken effect */
+        /* There is no memory for the response, and unlike a read, a write cannot start over. This
+         * error shows the client that the write has taken effect. */
+        sr_call_fail_api(call, SR_API_RESULT_NOT_STORED);
     } else {
         api_reply_with(api, call, result->revision, result->term, &result->body);
     }
@@ -145,6 +182,7 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
 
 void api_propose(struct sr_api *api, struct sr_call *call, Strongroom__Command *command)
 {
+    /* Without handles_errors, an error would fail the call before on_applied could retry it. */
     static const struct api_pending_ops ops = {
         .source = API_FROM_APPLY, .handles_errors = true, .resume = on_applied};
     (void)api_propose_with(api, call, command, &ops);

@@ -1,18 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Schedules reads. Each iteration opens one view for all ready reads. That view is newer than every
- * read index received so far, so linearizable reads can use it.
+ * Schedules the reads of one client loop. They run on the loop itself, so they are split into
+ * batches, or one large range would block all of its connections.
+ *
+ * A linearizable read first waits for a read index, which confirms that this node has applied all
+ * that was committed before the call. Each iteration then opens one view, a consistent state of the
+ * store, for all ready reads. That view is newer than every read index received so far.
+ *
+ * Unless a thread is prefetching its pages, a scheduled read is in one of four lists: ready (not
+ * started), running, paused (its identity, the caller's user or certificate, has used too much
+ * time), or stalled (it must start over).
  *
  * A long read continues in later iterations, each time in a new view, but at the revision of its
- * first batch. An iteration is limited to POLL_BUDGET_NS: new reads get the first half, and long
- * reads the rest.
+ * first batch. An iteration has a budget of POLL_BUDGET_NS: new reads get the first half, and long
+ * reads the rest. Streams read afterward, outside that budget.
  *
  * Long reads hold what they have read, so only SR_LONG_READS_MAX of each identity run at a time. A
  * further one discards its progress and restarts later. So does a read whose response does not fit
  * in memory because other clients are slow to receive theirs.
  *
- * The request timeout applies to consensus only. A running read stops early only at the client's
- * own deadline, or when the client disconnects.
+ * The request timeout applies to consensus only. A large read can take longer, so its only time
+ * limit is the client's own deadline.
  */
 #include "base/clock.h"
 #include "base/log.h"
@@ -20,6 +28,7 @@
 #include "node/api/core/prefetch.h"
 #include "node/api/core/shares.h"
 #include "proto/budgets.h"
+#include "proto/rejection.h"
 #include "storage/mvcc/lease/leases.h"
 
 /* How long the loop reads before it polls its sockets again. */
@@ -27,12 +36,15 @@
 
 void api_schedule_poll(struct sr_api *api)
 {
+    /* There is only one such message, and posting it twice would corrupt the mailbox's list. */
     if (!api->wakeup_posted) {
         api->wakeup_posted = true;
         sr_mailbox_post(api->mailbox, &api->wakeup);
     }
 }
 
+/* Only the leader has the timers of leases. So a query or a renewal of the leases @ids travels with
+ * the read index, which also confirms that this leader is still current. */
 static bool request_read_index(struct sr_api *api, uint64_t sequence, const int64_t *ids,
                                size_t count, bool renews)
 {
@@ -52,11 +64,17 @@ static bool request_read_index(struct sr_api *api, uint64_t sequence, const int6
     return false;
 }
 
+/* Confirms that this node is up to date, even if no client reads. Authorization limits the age of
+ * its permissions by that, or a node that is cut off would serve a deleted user forever. */
 void api_confirm_state(struct sr_api *api)
 {
+    /* There is no call, so the sequence number itself carries the time of the request. A failure is
+     * safe to ignore: the permissions keep aging, and a later tick tries again. */
     (void)request_read_index(api, API_CONFIRMATION | sr_clock_boot_ms(), NULL, 0, false);
 }
 
+/* Unlike api_read_index, this does not fail the call if consensus is busy. For a watch stream, that
+ * would end all of its watchers. */
 bool api_try_read_index(struct sr_api *api, struct api_pending *pending)
 {
     pending->read_index_ms = sr_clock_boot_ms();
@@ -66,6 +84,8 @@ bool api_try_read_index(struct sr_api *api, struct api_pending *pending)
 bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
                                 size_t count, bool renews)
 {
+    /* The result shows that the node was up to date at the time of the request, not of the result.
+     * The boot clock also counts pauses of the process, during which the state ages too. */
     pending->read_index_ms = sr_clock_boot_ms();
     if (request_read_index(api, pending->sequence, ids, count, renews)) {
         return true;
@@ -81,14 +101,21 @@ bool api_read_index(struct sr_api *api, struct api_pending *pending)
 
 void api_schedule_read(struct sr_api *api, struct api_pending *pending)
 {
+    sr_check(pending->call != NULL && pending->ops->read != NULL);
     bool has_result = pending->has_result; /* then the loop is about to poll anyway */
+    /* A read that needed no result is marked too, so that a forged one cannot schedule it twice. */
     pending->has_result = true;
+    /* Leaving api->waiting ends the request timeout. */
     sr_list_remove(&pending->age);
     sr_list_append(&api->reading, &pending->age);
+    /* The request moves to the memory budget of reads, so that writes do not wait for a long
+     * read. */
     if (!sr_call_read(pending->call)) {
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
         return;
     }
+    /* While pages are uncached, a thread first loads those of a get, and on_prefetched queues
+     * it. */
     if (api->prefetcher != NULL && pending->ops->range_request != NULL &&
         api_prefetcher_start(api->prefetcher, pending->ops->range_request(pending),
                              pending->sequence)) {
@@ -117,6 +144,11 @@ void api_reads_resume_prefetched(struct sr_api *api)
     }
 }
 
+/* Chooses the error by what the client can do about it. SR_LIMIT, such as a lack of views, and
+ * SR_AGAIN are temporary. SR_KEY means that one value or blob cannot be decoded, which is reported
+ * as data loss, and not as a failure of the whole store. SR_REJECTED means that a concurrent change
+ * has aborted the read, as an erasure does to an export. The node is healthy then, so it only logs
+ * a warning. */
 void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err *err)
 {
     bool is_aborted = err->status == SR_REJECTED;
@@ -137,7 +169,8 @@ void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err
     }
 }
 
-/* Discards the progress of a read, and restarts it later. */
+/* Discards the progress of a read, and restarts it later. If waiting reads kept their memory, they
+ * could fill the budget, and none would ever finish. */
 static void stall_read(struct sr_api *api, struct api_pending *pending)
 {
     api_pending_restart(pending);
@@ -156,18 +189,24 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
     struct api_batch batch = {0};
     int status = pending->ops->read(api, pending, view, &batch);
     size_t held = batch.held_bytes;
-    if (status == SR_INVALID) {
-        api_pending_fail(api, pending, batch.error);
+    /* A rejection, such as for a compacted revision, is an ordinary response to the request, and is
+     * not logged as a failed read. */
+    if (status == SR_COMMAND_REJECTED) {
+        api_pending_fail(api, pending, sr_rejection(status, &batch.err));
     } else if (status != SR_OK && status != SR_AGAIN) {
         api_fail_read(api, api_pending_drop(api, pending), &batch.err);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
         api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
     } else if (held > API_COPIED_BYTES_MAX && !sr_call_reserve(pending->call, held)) {
+        /* A lack of the node's memory holds back all stalled reads until the next tick. An identity
+         * that has only exceeded its own share must not hold back the others. */
         api->responses_full |= !api_exceeds(pending->identity, SR_RESOURCE_RESPONSES);
         stall_read(api, pending);
     } else if (status == SR_OK) {
         pending->ops->finish(api, pending, term);
     } else if (pending->identity->running_count <= SR_LONG_READS_MAX) {
+        /* Only its first batch shows that a read is long, so the limit is checked afterward. Short
+         * reads never wait for it. */
         sr_list_append(&api->running, &pending->link);
     } else {
         stall_read(api, pending);
@@ -185,6 +224,8 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
     if (!api_exceeds(pending->identity, SR_RESOURCE_LOOP_TIME)) {
         read_batch(api, pending, view, term);
     } else if (pending->is_reading) {
+        /* The read keeps its progress. If it started over whenever its identity ran out of time, it
+         * might never finish. */
         sr_list_append(&api->paused, &pending->link);
     } else {
         stall_read(api, pending);
@@ -200,6 +241,9 @@ static size_t length_of(const struct sr_list *list)
     return length;
 }
 
+/* Reads one batch for the first SR_LONG_READS_MAX streams of each identity. The clock is not
+ * checked here, so without that limit, one identity's streams could make the iteration arbitrarily
+ * long. */
 static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term)
 {
     for (struct sr_list *at = api->readers.next; at != &api->readers; at = at->next) {
@@ -208,6 +252,7 @@ static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term
     for (struct sr_list *at = api->readers.next; at != &api->readers;) {
         struct api_stream *stream = sr_container(at, struct api_stream, reader_link);
         struct api_identity *identity = stream->call->identity;
+        /* The stream can leave the list, or be freed, below. */
         at = at->next;
         if (api_exceeds(identity, SR_RESOURCE_LOOP_TIME) ||
             api_exceeds(identity, SR_RESOURCE_RESPONSES)) {
@@ -225,7 +270,9 @@ static void read_with(struct sr_api *api, struct sr_view *view)
     sr_consensus_info(api->env->consensus, &info);
 
     uint64_t started_ns = sr_clock_monotonic_ns();
-    size_t running_count = length_of(&api->running); /* without those that start below */
+    /* Reads that start below have had their batch for this iteration. Both loops check the time
+     * only after a batch, so each kind of read always makes progress. */
+    size_t running_count = length_of(&api->running);
     while (!sr_list_is_empty(&api->ready)) {
         read_first(api, &api->ready, view, info.term);
         if (sr_clock_monotonic_ns() - started_ns > POLL_BUDGET_NS / 2) {
@@ -239,6 +286,7 @@ static void read_with(struct sr_api *api, struct sr_view *view)
         }
     }
     read_streams(api, view, info.term);
+    /* Otherwise the last reader would be charged for whatever the loop does next. */
     api_work_for(api, NULL);
 }
 
@@ -249,7 +297,8 @@ static void move_first(struct sr_list *from, struct sr_list *to)
     sr_list_append(to, item);
 }
 
-/* Let as many stalled reads start again as may go on. */
+/* Restarts only as many stalled reads of each identity as could continue as long reads. Any more
+ * would read a batch, and discard it again. */
 static void restart_stalled(struct sr_api *api)
 {
     for (struct sr_list *at = api->stalled.next; at != &api->stalled && !api->responses_full;) {
@@ -273,6 +322,8 @@ void api_reads_tick(struct sr_api *api)
     }
 }
 
+/* Paused and stalled reads do not count, nor do streams without memory. The loop would spin on
+ * them. */
 static bool has_ready(const struct sr_api *api)
 {
     return !sr_list_is_empty(&api->ready) || !sr_list_is_empty(&api->running) ||
@@ -292,6 +343,8 @@ void api_reads_poll(struct sr_api *api)
         return; /* all views are in use: the next tick tries again */
     }
     if (status != SR_OK) {
+        /* Any other error means that the store has failed for good. It applies nothing more, so the
+         * calls that wait for a result fail too. */
         sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
         api_pending_fail_all(api, SR_API_STORE_FAILED);
         return;
@@ -299,8 +352,11 @@ void api_reads_poll(struct sr_api *api)
     read_with(api, view);
     sr_view_close(view);
     if (api->prefetcher != NULL) {
+        /* If these reads have waited for the disk, later gets are prefetched. The check is a system
+         * call, so it is made once for all of them. */
         api_prefetcher_check_faults(api->prefetcher);
     }
+    /* Reads have finished, and their successors should not wait for the next tick. */
     restart_stalled(api);
     if (has_ready(api)) {
         api_schedule_poll(api);

@@ -1,33 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Adds the header to responses, which storage packs without one. Protobuf accepts fields in any
- * order, so the header goes before a small body, and after a large one to avoid a copy.
+ * Adds etcd's header to responses. It has the cluster ID, the member ID, the revision, and the
+ * term.
+ *
+ * Storage packs a response without a header, because that differs between the members. Unpacking
+ * the response to add one would cost time for every record, so this file encodes the header by
+ * hand. Protobuf accepts fields in any order. The header goes before a small body, which is copied
+ * to a buffer that the loop reuses, and after a large one, to avoid that copy.
  */
 #include "base/check.h"
 #include "node/api/core/internal.h"
 #include "proto/message.h"
 
-#define FIELD_CLUSTER_ID 0x08
-#define FIELD_MEMBER_ID  0x10
-#define FIELD_REVISION   0x18
-#define FIELD_RAFT_TERM  0x20
-/* Field 1 of a response: its header, or another message. */
-#define FIELD_HEADER  0x0a
-#define FIELD_MESSAGE 0x0a
-
-/* The maximum size of a varint field. */
+/* The maximum size of a varint field. Its tag takes one byte, and 64 bits take ten, at seven bits
+ * in each. */
 #define FIELD_BYTES_MAX ((size_t)11)
-/* A larger response buffer is not reused. */
+/* A larger response buffer is not reused, or one large message could hold its memory forever. This
+ * is not needed after a large unary reply, whose buffer the RPC server takes over, but streams use
+ * the buffer too. */
 #define REPLY_KEPT_BYTES_MAX ((size_t)256 * 1024)
 
 /* Writes a varint field. proto3 omits fields that are 0. */
-static size_t put_field(uint8_t *out, uint8_t field, uint64_t value)
+static size_t put_field(uint8_t *out, enum sr_response_tag tag, uint64_t value)
 {
     if (value == 0) {
         return 0;
     }
     size_t size = 0;
-    out[size++] = field;
+    out[size++] = tag;
     while (value >= 0x80) {
         out[size++] = (uint8_t)(value | 0x80);
         value >>= 7;
@@ -36,18 +36,19 @@ static size_t put_field(uint8_t *out, uint8_t field, uint64_t value)
     return size;
 }
 
-void api_number_append(struct sr_buf *buf, uint8_t tag, uint64_t value)
+void api_number_append(struct sr_buf *buf, enum sr_response_tag tag, uint64_t value)
 {
     uint8_t field[FIELD_BYTES_MAX];
     sr_buf_append(buf, field, put_field(field, tag, value));
 }
 
+/* The IDs never change while the loop runs, so they are packed only once. */
 void api_header_init(struct sr_api *api)
 {
     const struct sr_api_env *env = api->env;
     _Static_assert(sizeof(api->identity) >= 2 * FIELD_BYTES_MAX, "space for two IDs");
-    size_t size = put_field(api->identity, FIELD_CLUSTER_ID, env->cluster_id);
-    size += put_field(api->identity + size, FIELD_MEMBER_ID, env->member_id);
+    size_t size = put_field(api->identity, SR_TAG_HEADER_CLUSTER_ID, env->cluster_id);
+    size += put_field(api->identity + size, SR_TAG_HEADER_MEMBER_ID, env->member_id);
     api->identity_size = size;
 }
 
@@ -55,21 +56,22 @@ void api_header_append(const struct sr_api *api, struct sr_buf *buf, int64_t rev
                        uint64_t term)
 {
     uint8_t numbers[2 * FIELD_BYTES_MAX];
-    size_t size = put_field(numbers, FIELD_REVISION, (uint64_t)revision);
-    size += put_field(numbers + size, FIELD_RAFT_TERM, term);
+    size_t size = put_field(numbers, SR_TAG_HEADER_REVISION, (uint64_t)revision);
+    size += put_field(numbers + size, SR_TAG_HEADER_RAFT_TERM, term);
     /* Four varint fields take at most 44 bytes, so the length fits in one byte. */
     sr_check(api->identity_size + size < 0x80);
-    sr_buf_append_u8(buf, FIELD_HEADER);
+    sr_buf_append_u8(buf, SR_TAG_RESPONSE_HEADER);
     sr_buf_append_u8(buf, (uint8_t)(api->identity_size + size));
     sr_buf_append(buf, api->identity, api->identity_size);
     sr_buf_append(buf, numbers, size);
 }
 
-void api_message_begin(struct sr_buf *buf, size_t size)
+void api_message_begin(struct sr_buf *buf, enum sr_response_tag tag, size_t size)
 {
     uint8_t head[FIELD_BYTES_MAX];
+    /* put_field omits a 0, so an empty message would be missing from the response. */
     sr_check(size > 0);
-    sr_buf_append(buf, head, put_field(head, FIELD_MESSAGE, size));
+    sr_buf_append(buf, head, put_field(head, tag, size));
 }
 
 struct sr_buf *api_reply_buffer(struct sr_api *api)
@@ -93,6 +95,8 @@ void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision, 
 void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
                     struct sr_buf *body)
 {
+    /* Either order is valid at any size. A small body stays unchanged, and does not have to be
+     * reallocated to fit the header. Copying a large one would need its memory twice. */
     if (body->size <= API_COPIED_BYTES_MAX) {
         api_reply_body(api, call, revision, term, sr_buf_bytes(body));
         return;
@@ -101,6 +105,8 @@ void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision, 
     sr_call_reply(call, body);
 }
 
+/* This is for a response that a service has built as a struct. It comes with no term from apply or
+ * from a read, so the header gets the node's current one. */
 void api_pack(struct sr_api *api, struct sr_buf *buf, int64_t revision,
               const ProtobufCMessage *response)
 {

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Charges a loop's time to identities, and determines what a call needs of their shares.
+ * Charges a client loop's time to identities, and determines what a call needs of their shares.
+ *
+ * An identity is a user, or without one, the name in a certificate. Its share is the part of each
+ * resource that it may use, so that one faulty application cannot lock out the others (decision
+ * 0127). A node has one struct sr_share for it, and each loop a struct api_identity.
+ *
+ * The accounts are local and approximate, so apply, which must do the same on every node, cannot
+ * check them. A command is checked here instead, before it is proposed. It is rejected only for a
+ * resource that it needs, so an identity that has filled its part of the database can still delete.
  */
 #include <stdio.h>
 
@@ -12,12 +20,15 @@
 
 /* ---- Identities ---- */
 
-/* A bijection, so equal hashes mean equal shares. */
+/* Multiplying by an odd number and swapping the bytes are both reversible. So equal hashes mean
+ * equal shares, and a lookup compares nothing else. The swap moves the best-mixed bits to the low
+ * end. */
 static uint64_t hash_of(const struct sr_share *share)
 {
     return __builtin_bswap64((uint64_t)(uintptr_t)share * UINT64_C(0x9e3779b97f4a7c15));
 }
 
+/* The RPC server knows only quotas. The position of one in its share identifies the resource. */
 static const char *report_quota(struct sr_rpc_account *account, const struct sr_quota *quota)
 {
     struct api_identity *identity = sr_container(account, struct api_identity, account);
@@ -26,6 +37,9 @@ static const char *report_quota(struct sr_rpc_account *account, const struct sr_
     return api_share_message(identity, SR_API_SHARE_EXCEEDED, resource);
 }
 
+/* The share is common to all loops. What only this loop uses, such as its queues of delayed calls
+ * and stalled reads, is in the identity, and so needs no lock. An identity is kept until the loop
+ * closes, because calls and connections point to it. SR_SHARES_MAX bounds their number. */
 struct api_identity *api_identity_get(struct sr_api *api, struct sr_share *share)
 {
     struct sr_hashmap_item *item = sr_hashmap_first(&api->identities, hash_of(share));
@@ -63,6 +77,8 @@ void api_identities_close(struct sr_api *api)
 
 /* ---- Time ---- */
 
+/* Charges the time since the last switch to the previous identity, and starts to count for
+ * @identity, which may be NULL. Returns the previous one, so that nested work can switch back. */
 struct api_identity *api_work_for(struct sr_api *api, struct api_identity *identity)
 {
     struct api_identity *previous = api->payer;
@@ -76,6 +92,9 @@ struct api_identity *api_work_for(struct sr_api *api, struct api_identity *ident
     return previous;
 }
 
+/* Divides the time of work that has served several identities at once, such as matching events with
+ * watchers. Each listed identity has at least one unit of work, so the divisor is not 0. Resetting
+ * its work marks it as unlisted for api_add_work. */
 void api_charge_work(struct sr_api *api, uint64_t elapsed_ns)
 {
     double total = 0;
@@ -92,6 +111,8 @@ void api_charge_work(struct sr_api *api, uint64_t elapsed_ns)
 
 /* ---- Rejections ---- */
 
+/* Callers reject or delay work if this is true, so it also reports the excess. That shows the
+ * operator which identity is being limited. */
 bool api_exceeds(struct api_identity *identity, enum sr_resource resource)
 {
     bool exceeds = sr_share_exceeds(identity->share, resource);
@@ -101,6 +122,8 @@ bool api_exceeds(struct api_identity *identity, enum sr_resource resource)
     return exceeds;
 }
 
+/* The text is in the loop's one buffer, so it is valid only until the next call of this
+ * function. */
 const char *api_share_message(struct api_identity *identity, enum sr_api_error error,
                               enum sr_resource resource)
 {
@@ -116,9 +139,14 @@ void api_fail_share(struct sr_call *call, enum sr_api_error error, enum sr_resou
                  api_share_message(call->identity, error, resource));
 }
 
+/* The most that one command can copy. */
 #define HIDDEN_COPY_BYTES_MAX ((int64_t)SR_COMMAND_COST_MAX * SR_COST_UNIT_BYTES)
 
-/* Hiding copies the records of a subject, and so does a cancellation, which must stay possible. */
+/* Whether @share has space to hide a subject, which is a person's records, for the grace period of
+ * an erasure. Hiding copies the records, and so does a cancellation, which must stay possible. So
+ * there must be space for two copies, either of all that the identity uses, or of the most that one
+ * command can copy. The size of the subject is unknown here, but it exceeds neither. The original
+ * and two copies explain the division by 3. */
 static bool can_hide(const struct sr_share *share)
 {
     const struct sr_quota *quota = &share->quotas[SR_RESOURCE_DATABASE];
@@ -126,7 +154,9 @@ static bool can_hide(const struct sr_share *share)
            quota->used <= quota->limit - 2 * HIDDEN_COPY_BYTES_MAX;
 }
 
-/* Request IDs expire by the timestamps of commands, so one command a second must get through. */
+/* Whether @identity may store another request ID. Those expire by the timestamps of commands, at
+ * most one second for each. So one command a second must get through, or on an otherwise idle
+ * cluster the identity would stay over its share forever. */
 static bool passes_request_id(struct api_identity *identity)
 {
     if (!sr_share_exceeds(identity->share, SR_RESOURCE_REQUEST_IDS)) {
@@ -151,14 +181,18 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
     bool grants = operation == STRONGROOM__COMMAND__OPERATION_LEASE &&
                   command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT;
     bool puts = sr_command_puts(command);
-    /* Administration must work even if no administrator is configured. */
+    /* Administration is how space is freed, and how shares are changed. It must work even if no
+     * administrator is configured, and its caller is therefore limited like any other. */
     if (operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
         operation == STRONGROOM__COMMAND__OPERATION_AUDIT ||
         operation == STRONGROOM__COMMAND__OPERATION_BACKUP ||
+        operation == STRONGROOM__COMMAND__OPERATION_POLICY ||
         operation == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
         operation == STRONGROOM__COMMAND__OPERATION_CLUSTER) {
         return SR_RESOURCES;
     }
+    /* Any command can add an audit entry. One that has encrypted values for a subject without a key
+     * creates a subject. */
     const bool needs[SR_STORED_RESOURCES] = {
         [SR_RESOURCE_DATABASE] = puts || grants,
         [SR_RESOURCE_AUDIT] = true,
@@ -183,9 +217,12 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
  * Apply time is known only afterward, and earlier calls do not predict the next. So a write
  * counts as the worst that its request permits. */
 
-/* Of a request that does not bound its cost. Three of them exceed the limit. */
+/* The weight of a request that does not bound its cost, such as one for a range. Three of them
+ * exceed the limit on an identity's writes in progress. */
 #define UNBOUNDED_WEIGHT (SR_SHARE_WRITE_WEIGHT_MAX / 3 + 1)
-#define BYTES_PER_UNIT   4096
+/* This many bytes of a request count as much as one key, so that a large put does not count as a
+ * small one. */
+#define BYTES_PER_UNIT 4096
 
 static size_t range_weight(ProtobufCBinaryData range_end)
 {
@@ -199,6 +236,7 @@ static size_t txn_weight(const Etcdserverpb__TxnRequest *txn)
     for (size_t i = 0; i < txn->n_compare; i++) {
         weight += range_weight(txn->compare[i]->range_end);
     }
+    /* Both branches count, because only apply knows which one runs. */
     for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
         const Etcdserverpb__RequestOp *op =
             i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
@@ -225,11 +263,17 @@ unsigned api_write_weight(const ProtobufCMessage *message, size_t size)
     } else if (type == &etcdserverpb__delete_range_request__descriptor) {
         weight += range_weight(((const Etcdserverpb__DeleteRangeRequest *)request)->range_end);
     } else if (type == &etcdserverpb__txn_request__descriptor && !sr_txn_is_read_only(request)) {
+        /* A read-only transaction is excluded because it runs on the client loop, and not in
+         * apply. */
         weight += txn_weight(request);
     } else if (type == &etcdserverpb__lease_revoke_request__descriptor) {
+        /* A revocation deletes all keys of the lease. */
         weight += UNBOUNDED_WEIGHT;
     } else if (type == &strongroom__v1__erase_request__descriptor) {
-        return SR_SHARE_WRITE_WEIGHT_MAX + 1; /* one at a time: see can_hide */
+        /* This exceeds the limit by itself, so erasures run one at a time. Otherwise several could
+         * pass can_hide before the first is charged. */
+        return SR_SHARE_WRITE_WEIGHT_MAX + 1;
     }
+    /* Apply limits the cost of each command, so several ranges cannot cost more than one can. */
     return weight < UNBOUNDED_WEIGHT ? (unsigned)weight : UNBOUNDED_WEIGHT;
 }

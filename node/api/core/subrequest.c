@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the steps of composite calls. A subrequest has no connection: its call operations buffer the
- * response, and schedule the next step.
+ * Serves a client's call, such as Lock, with a series of ordinary calls, the subrequests. Those
+ * pass through the whole pipeline with the client's credentials, so a service that is built from
+ * them needs no permission checks of its own.
+ *
+ * One object has both calls. The client's is registered as a stream, so that the object learns when
+ * it ends. The subrequest has no connection: its call operations buffer the response, and schedule
+ * the owner's next step.
+ *
+ * A step never runs inside one of those operations. It reuses the subrequest's call, and may free
+ * the object, while the handler that has responded is still on the stack. The object can outlive
+ * the client's call, so that its owner can undo an effect, such as the key of a lock.
  */
 #include "node/api/core/subrequest.h"
 
@@ -13,8 +22,9 @@
 #include "node/api/core/internal.h"
 #include "proto/message.h"
 
-/* Limits the stream messages that wait for a step. A step consumes all, so this is rarely
- * reached. */
+/* Limits the stream messages that wait for a step. A step consumes all, so this is rarely reached.
+ * The sender then has to try again later. on_reserve applies the same limit to a single response,
+ * except in a transfer. */
 #define RESPONSE_BYTES_MAX ((size_t)1024 * 1024)
 
 static void wake(struct api_subrequest *subrequest)
@@ -36,6 +46,8 @@ static void client_gone(struct sr_api *api, struct api_stream *stream)
     wake(subrequest);
 }
 
+/* An owner sets wants_tick when it waits for something that schedules no step, such as space to
+ * send a message to its client. */
 static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
@@ -46,7 +58,8 @@ static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
     }
 }
 
-/* Runs on each wakeup, so it must not post another. */
+/* Continues a transfer that waits for its client. This runs on each wakeup, so it calls the step
+ * directly. Scheduling it would cause another wakeup, and the loop would spin. */
 static void poll_transfer(struct sr_api *api, struct api_stream *stream)
 {
     struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
@@ -61,8 +74,11 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
 {
     static const struct api_stream_kind kind = {.tick = tick, .free = client_gone};
     static const struct api_stream_kind transfer = {.poll = poll_transfer, .free = client_gone};
+    sr_check(subrequest->api == NULL); /* the object is zeroed, and is started once */
     subrequest->api = api;
     subrequest->has_client = true;
+    /* The credentials are copied, because subrequests can follow after the client's call is
+     * freed. */
     subrequest->actor = sr_strdup(call->actor);
     subrequest->revocation_id = call->revocation_id;
     subrequest->has_key = call->key_fingerprint != NULL;
@@ -79,6 +95,8 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     sr_list_append(&api->subrequests, &subrequest->all);
     api_stream_open(api, &subrequest->stream, call, subrequest->is_transfer ? &transfer : &kind);
     wake(subrequest);
+    /* A shutdown fails all listed streams. A short call, such as Unlock, is taken off the list, so
+     * that it can finish. A long one that starts after that point would delay the shutdown. */
     if (subrequest->is_short_lived) {
         sr_list_remove(&subrequest->stream.all);
     } else if (api->is_draining) {
@@ -92,6 +110,7 @@ void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
     struct sr_api *api = subrequest->api;
     struct sr_call *call = subrequest->stream.call;
     sr_check(subrequest->has_client);
+    /* Ending the stream looks like a disconnect, and the owner must not undo a successful call. */
     subrequest->on_client_gone = NULL;
     subrequest->run_to_completion = false;
     api_stream_cancel(api, &subrequest->stream);
@@ -101,11 +120,13 @@ void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
 static void fail_with(struct api_subrequest *subrequest, enum sr_grpc_code code, const char *text)
 {
     struct sr_call *call = subrequest->stream.call;
+    /* No further step runs. But on_client_gone stays set, so that the owner undoes its effects. */
     subrequest->run_to_completion = false;
     if (subrequest->has_client) {
         api_stream_cancel(subrequest->api, &subrequest->stream);
         sr_call_fail(call, code, text);
     } else {
+        /* No stream is left whose end would schedule the cleanup, so the object would leak. */
         wake(subrequest);
     }
 }
@@ -128,6 +149,8 @@ void api_subrequest_propagate_error(struct api_subrequest *subrequest)
               subrequest->text);
 }
 
+/* For the transfer of a blob, which has no counterpart in etcd whose codes it would have to
+ * match. */
 void api_subrequest_forward_error(struct api_subrequest *subrequest)
 {
     fail_with(subrequest, subrequest->code, subrequest->text);
@@ -167,6 +190,8 @@ static bool on_send(struct sr_call *call, struct sr_buf *message)
     if (!has_space(call)) {
         return false;
     }
+    /* Several messages can arrive before the next step, and protobuf does not mark where one
+     * ends. */
     sr_buf_append_u32(&subrequest->response, (uint32_t)message->size);
     sr_buf_append(&subrequest->response, message->data, message->size);
     sr_buf_clear(message);
@@ -179,13 +204,15 @@ static void on_end(struct sr_call *call)
     end_call(call, SR_GRPC_OK, "");
 }
 
-/* The requests of reads are small. */
+/* The requests of reads are small, so they need no memory budget. */
 static bool on_read(struct sr_call *call)
 {
     (void)call;
     return true;
 }
 
+/* A transfer's responses go on to the client, so they count toward that client's memory. Other
+ * subrequests have no budget, and only a fixed limit. */
 static bool on_reserve(struct sr_call *call, size_t size)
 {
     const struct api_subrequest *subrequest = subrequest_of(call);
@@ -208,24 +235,31 @@ static const struct sr_call_operations operations = {.reply = on_reply,
                                                      .resume = on_resume,
                                                      .has_space = has_space};
 
+/* Subrequests are exempt from the rejection of plain writes under overload, so that locks keep
+ * working. */
 bool api_is_subrequest(const struct sr_call *call)
 {
     return call->operations == &operations;
 }
 
-void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
+void api_subrequest_send(struct api_subrequest *subrequest, enum sr_method_id method,
                          const ProtobufCMessage *request, api_subrequest_step *step)
 {
     sr_check(!subrequest->in_flight);
+    sr_check(request->descriptor == sr_method(method)->request);
     sr_buf_clear(&subrequest->request);
     sr_buf_clear(&subrequest->response);
+    /* Memory budgets do not count unused capacity, so a call that waits for long must not keep the
+     * buffer of a large response. */
     sr_buf_trim(&subrequest->response);
     sr_message_append(&subrequest->request, request);
     subrequest->step = step;
     subrequest->in_flight = true;
+    /* The subrequest has no deadline of its own. The RPC server enforces that of the client's call,
+     * and a subrequest that undoes an effect must still run after it. */
     subrequest->call = (struct sr_call){
         .operations = &operations,
-        .path = path,
+        .path = sr_method(method)->path,
         .message = {subrequest->request.data, subrequest->request.size},
         .actor = subrequest->actor,
         .revocation_id = subrequest->revocation_id,
@@ -236,10 +270,14 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
         .started_ns = sr_clock_monotonic_ns(),
         .deadline_ns = UINT64_MAX};
     if (subrequest->request_id != NULL) {
+        /* An ID stands for one write, so the client's is not inherited. The owner sets one for the
+         * subrequests whose retry apply must recognize. */
         subrequest->call.has_request_id = true;
         memcpy(subrequest->call.request_id, subrequest->request_id,
                sizeof(subrequest->call.request_id));
     }
+    /* The tag stands for a transaction's contents when a retry is compared with the first attempt,
+     * so a retry is recognized even if it cannot build the same transaction. */
     if (subrequest->request_tag != NULL) {
         subrequest->call.has_request_tag = true;
         memcpy(subrequest->call.request_tag, subrequest->request_tag,
@@ -266,7 +304,9 @@ void *api_subrequest_response(struct api_subrequest *subrequest,
     }
     void *response = protobuf_c_message_unpack(descriptor, NULL, subrequest->response.size,
                                                subrequest->response.data);
-    if (response == NULL) { /* another member has forged the result: see enum api_source */
+    /* Any member can forward a command with this call's sequence number, and so give it a result of
+     * another type. That must not crash the node. The real command may still be applied. */
+    if (response == NULL) {
         api_subrequest_fail_api(subrequest, SR_API_OUTCOME_UNKNOWN);
     }
     return response;
@@ -281,6 +321,7 @@ void *api_subrequest_next_message(struct api_subrequest *subrequest,
     size_t size = sr_get_u32(subrequest->response.data);
     void *message = protobuf_c_message_unpack(descriptor, NULL, size,
                                               subrequest->response.data + sizeof(uint32_t));
+    /* Unlike the result of a command, a stream's messages are packed by this node. */
     sr_check(message != NULL);
     sr_buf_consume(&subrequest->response, sizeof(uint32_t) + size);
     sr_buf_trim(&subrequest->response);
@@ -309,6 +350,7 @@ static void free_subrequest(struct api_subrequest *subrequest)
 
 void api_subrequest_free(struct api_subrequest *subrequest)
 {
+    /* Otherwise the client's call would still point to the embedded stream. */
     sr_check(!subrequest->has_client);
     free_subrequest(subrequest);
 }
@@ -318,6 +360,9 @@ static void run(struct api_subrequest *subrequest)
     if (subrequest->has_client) {
         subrequest->step(subrequest);
     } else if (subrequest->run_to_completion) {
+        /* Canceling does not stop a proposed write, so the owner needs its outcome in order to undo
+         * it. The client's departure also schedules a step, which is skipped until that outcome has
+         * arrived. */
         if (!subrequest->in_flight) {
             subrequest->step(subrequest);
         }
@@ -330,7 +375,9 @@ static void run(struct api_subrequest *subrequest)
 
 void api_subrequests_poll(struct sr_api *api)
 {
-    struct sr_list now; /* what becomes ready meanwhile waits for the next iteration */
+    /* What becomes ready meanwhile waits for the next iteration. Otherwise a series of steps that
+     * complete at once could keep the loop from its sockets. */
+    struct sr_list now;
     sr_list_init(&now);
     while (!sr_list_is_empty(&api->ready_subrequests)) {
         struct sr_list *item = api->ready_subrequests.next;
@@ -344,6 +391,8 @@ void api_subrequests_poll(struct sr_api *api)
     }
 }
 
+/* The loop has stopped, and can serve no further subrequest, so on_client_gone does not run, and
+ * effects are not undone. */
 void api_subrequests_close(struct sr_api *api)
 {
     while (!sr_list_is_empty(&api->subrequests)) {

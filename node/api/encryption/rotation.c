@@ -66,13 +66,6 @@ static void reply_with_keys(struct sr_api *api, struct sr_call *call, struct loc
     sr_free(list);
 }
 
-/* Returns NULL for a bucket. */
-static const char *directory_of(const struct sr_config_target *target)
-{
-    static const char scheme[] = "file://";
-    return strncmp(target->url, scheme, strlen(scheme)) == 0 ? target->url + strlen(scheme) : NULL;
-}
-
 static const char *locate_master_key(const struct sr_config *config)
 {
     static const char *const names[] = {[SR_PLACEMENT_UNKNOWN] = "",
@@ -86,7 +79,7 @@ static const char *locate_master_key(const struct sr_config *config)
         return "data directory";
     }
     for (unsigned i = 0; config->backup != NULL && i < config->backup->targets_count; i++) {
-        const char *directory = directory_of(&config->backup->targets[i]);
+        const char *directory = sr_target_directory(config->backup->targets[i].settings.url);
         if (directory != NULL && sr_placement_is_below(file, directory)) {
             return "backup target";
         }
@@ -101,7 +94,7 @@ static void run_locator(struct api_worker *worker)
     locator->master_key_location = locate_master_key(config);
     for (unsigned i = 0; config->backup != NULL && i < config->backup->targets_count; i++) {
         const struct sr_config_target *target = &config->backup->targets[i];
-        const char *directory = directory_of(target);
+        const char *directory = sr_target_directory(target->settings.url);
         if (directory != NULL &&
             sr_placement_of_paths(directory, config->data_dir) == SR_PLACEMENT_SAME_DISK) {
             locator->targets_on_data_disk[locator->target_count++] = target->name;
@@ -220,12 +213,9 @@ static void handle_key_rewrap(struct sr_api *api, struct sr_call *call, Protobuf
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Encryption/List", &strongroom__v1__key_list_request__descriptor,
-     handle_key_list, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT, .audit_name = "keys.list"},
-    {"/strongroom.v1.Encryption/Rotate", &strongroom__v1__key_rotate_request__descriptor,
-     handle_key_rotate, .flags = ON_LEARNER | ADMIN_ONLY | AUDITED, .audit_name = "keys.rotate"},
-    {"/strongroom.v1.Encryption/Rewrap", &strongroom__v1__key_rewrap_request__descriptor,
-     handle_key_rewrap, .flags = ON_ANY | ADMIN_ONLY | AUDITED, .audit_name = "keys.rewrap"},
+    {SR_METHOD_ENCRYPTION_LIST, handle_key_list, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT},
+    {SR_METHOD_ENCRYPTION_ROTATE, handle_key_rotate, .flags = ON_LEARNER | ADMIN_ONLY},
+    {SR_METHOD_ENCRYPTION_REWRAP, handle_key_rewrap, .flags = ON_ANY | ADMIN_ONLY},
     {0},
 };
 

@@ -27,10 +27,10 @@
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/erasure/due.h"
-#include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/resolve.h"
-#include "storage/state/erasure/subject_command.h"
+#include "storage/state/subject/erasure.h"
+#include "storage/state/subject/subject_command.h"
 
 static const struct sr_config *config_of(const struct sr_api *api)
 {
@@ -82,6 +82,20 @@ static bool has_space_to_hide(struct sr_api *api, const struct sr_call *call)
            free_bytes > config_of(api)->storage.disk_reserve_bytes / 2;
 }
 
+static Strongroom__ErasureChange make_change(Strongroom__ErasureChange__ChangeCase kind,
+                                             Strongroom__ErasureErase *erase)
+{
+    switch (kind) {
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE:
+        return SR_ERASURE_CHANGE(ERASE, erase, erase);
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL:
+        return SR_ERASURE_CHANGE(CANCEL, cancel, erase);
+    default:
+        sr_check(kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
+        return SR_ERASURE_CHANGE(CONFIRM, confirm, erase);
+    }
+}
+
 static void propose_step(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                          Strongroom__ErasureChange__ChangeCase kind)
 {
@@ -92,7 +106,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
         return;
     }
     if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
-        sr_call_fail_api(call, SR_API_ERASURE_REASON);
+        sr_call_fail_api(call, SR_API_REASON_INVALID);
         return;
     }
     /* Hiding writes a copy of the records. So does a cancellation, but that must stay possible. */
@@ -109,7 +123,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     erase.reason = request->reason;
     erase.random = (ProtobufCBinaryData){sizeof(random), random};
     Strongroom__Caller caller;
-    api_fill_caller(api, call, &caller);
+    (void)api_fill_caller(api, call, &caller);
     char author[SR_AUTHOR_CHARS];
     erase.requester = sr_author_of(call->actor, &caller, author);
     if (kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
@@ -119,9 +133,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
         erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
     }
-    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    change.change_case = kind;
-    change.erase = &erase; /* or cancel, or confirm: they share a union */
+    Strongroom__ErasureChange change = make_change(kind, &erase);
     Strongroom__Command command = SR_COMMAND(ERASURE, erasure, &change);
     api_propose(api, call, &command);
 }
@@ -407,22 +419,15 @@ static void close_erasure(void *state)
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Erasure/Erase", &strongroom__v1__erase_request__descriptor, handle_erase,
-     .flags = ADMIN_ONLY | ERASES},
-    {"/strongroom.v1.Erasure/Cancel", &strongroom__v1__erase_request__descriptor,
-     handle_erasure_cancel, .flags = ADMIN_ONLY | ERASES},
-    {"/strongroom.v1.Erasure/Confirm", &strongroom__v1__erase_request__descriptor,
-     handle_erasure_confirm, .flags = ADMIN_ONLY | PRIVACY},
-    {"/strongroom.v1.Erasure/RecordWipe", &strongroom__v1__record_wipe_request__descriptor,
-     handle_record_wipe, .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
-     handle_erasure_status, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {"/strongroom.v1.Erasure/ListDue", &strongroom__v1__list_due_request__descriptor,
-     handle_list_due, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {"/strongroom.v1.Erasure/Resolve", &strongroom__v1__resolve_request__descriptor, handle_resolve,
-     .flags = ADMIN_ONLY | LINEARIZABLE},
-    {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,
-     handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
+    {SR_METHOD_ERASURE_ERASE, handle_erase, .flags = ADMIN_ONLY | ERASES},
+    {SR_METHOD_ERASURE_CANCEL, handle_erasure_cancel, .flags = ADMIN_ONLY | ERASES},
+    {SR_METHOD_ERASURE_CONFIRM, handle_erasure_confirm, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_ERASURE_RECORD_WIPE, handle_record_wipe, .flags = ADMIN_ONLY},
+    {SR_METHOD_ERASURE_STATUS, handle_erasure_status,
+     .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_ERASURE_LIST_DUE, handle_list_due, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_ERASURE_RESOLVE, handle_resolve, .flags = ADMIN_ONLY | LINEARIZABLE},
+    {SR_METHOD_ERASURE_QUERY, handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},
 };
 

@@ -313,18 +313,13 @@ static void handle_attach(struct sr_api *api, struct sr_call *call, ProtobufCMes
 
 /* A quarantined node has a diverged state, so it takes no part. */
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Failover/Status", &strongroom__v1__failover_status_request__descriptor,
-     handle_status, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/ReadBackups", &strongroom__v1__failover_read_request__descriptor,
-     handle_read_backups, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/Detach", &strongroom__v1__failover_request__descriptor, handle_detach,
+    {SR_METHOD_FAILOVER_STATUS, handle_status, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {SR_METHOD_FAILOVER_READ_BACKUPS, handle_read_backups,
      .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/Decide", &strongroom__v1__failover_request__descriptor, handle_decide,
-     .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/Promote", &strongroom__v1__failover_request__descriptor,
-     handle_promote, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/Attach", &strongroom__v1__failover_request__descriptor, handle_attach,
-     .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {SR_METHOD_FAILOVER_DETACH, handle_detach, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {SR_METHOD_FAILOVER_DECIDE, handle_decide, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {SR_METHOD_FAILOVER_PROMOTE, handle_promote, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {SR_METHOD_FAILOVER_ATTACH, handle_attach, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
     {0},
 };
 

@@ -9,6 +9,7 @@
 #include "base/rfc3339.h"
 #include "node/api/auth/auth.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "proto/shared.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
@@ -40,10 +41,7 @@ static struct time_read *time_read_of(struct api_pending *pending)
 static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                      struct api_batch *batch)
 {
-    batch->error = api_reidentify(api, pending->call);
-    if (batch->error != SR_API_NONE) {
-        return SR_INVALID;
-    }
+    SR_TRY(sr_reject(&batch->err, api_reidentify(api, pending->call)));
     struct time_read *read = time_read_of(pending);
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
     read->search.includes_retained = sr_retains_any(retention);
@@ -121,24 +119,30 @@ static bool is_inside_hidden(const struct sr_view *view,
            request->range_end.data[last] <= hidden->prefix.data[last] + may_be_prefix_end;
 }
 
+/* @request is NULL if there was no memory to unpack it. */
+static int list_versions(struct sr_api *api, struct api_pending *pending,
+                         const ProtobufCMessage *request, struct sr_view *view, struct sr_err *err)
+{
+    if (request == NULL) {
+        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
+    }
+    SR_TRY(sr_reject(err, api_permits_request(api, pending->call, request)));
+    if (is_inside_hidden(view, (const void *)request)) {
+        return sr_reject(err, SR_API_SUBJECT_HIDDEN);
+    }
+    return sr_versions_list((const Strongroom__V1__HistoryRequest *)request, view,
+                            api_may_read_audit(api, pending->call), &list_read_of(pending)->body,
+                            err);
+}
+
 static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                      struct api_batch *batch)
 {
     struct list_read *read = list_read_of(pending);
     const ProtobufCMessage *request = api_unpack_request(api, pending->call);
-    int status = SR_INVALID;
 
     api_access_refresh(api);
-    batch->error = request == NULL ? SR_API_TOO_MANY_REQUESTS
-                                   : api_permits_request(api, pending->call, request);
-    if (batch->error == SR_API_NONE && is_inside_hidden(view, (const void *)request)) {
-        batch->error = SR_API_SUBJECT_HIDDEN;
-    }
-    if (batch->error == SR_API_NONE) {
-        status = sr_versions_list((const Strongroom__V1__HistoryRequest *)request, view,
-                                  api_may_read_audit(api, pending->call), &read->body,
-                                  &batch->error, &batch->err);
-    }
+    int status = list_versions(api, pending, request, view, &batch->err);
     sr_arena_reset(&api->arena);
     read->header_revision = sr_view_revision(view);
     batch->held_bytes = read->body.size;
@@ -176,10 +180,8 @@ static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.History/RevisionAt", &strongroom__v1__revision_at_request__descriptor,
-     handle_revision_at, .flags = 0},
-    {"/strongroom.v1.History/List", &strongroom__v1__history_request__descriptor, handle_list,
-     .flags = 0, .records_in = &strongroom__v1__history_response__descriptor},
+    {SR_METHOD_HISTORY_REVISION_AT, handle_revision_at, .flags = 0},
+    {SR_METHOD_HISTORY_LIST, handle_list, .flags = 0, .returns_records = true},
     {0},
 };
 

@@ -15,6 +15,7 @@
 #include "node/api/policy/policy.h"
 #include "proto/command.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "storage/state/index/extract.h"
 #include "storage/state/index/find.h"
 
@@ -105,15 +106,15 @@ static int read_find(struct sr_api *api, struct api_pending *pending, struct sr_
                                       .permits = may_read,
                                       .arg = &reader,
                                       .omits_body = lookup->is_prediction};
-    batch->error = options.request == NULL ? SR_API_TOO_MANY_REQUESTS
-                                           : admit(&reader, pending, view, &options);
-    int status = batch->error == SR_API_NONE && (lookup->needs_entry || !lookup->is_prediction)
+    enum sr_api_error error = options.request == NULL ? SR_API_TOO_MANY_REQUESTS
+                                                      : admit(&reader, pending, view, &options);
+    int status = error == SR_API_NONE && (lookup->needs_entry || !lookup->is_prediction)
                      ? sr_find_step(&lookup->page, &options, view, &batch->err)
-                     : SR_INVALID;
+                     : sr_reject(&batch->err, error);
     sr_arena_reset(&api->arena);
     lookup->revision = sr_view_revision(view);
     batch->held_bytes = lookup->page.body.size + lookup->page.keys.size;
-    if (lookup->is_prediction && (status == SR_INVALID || status == SR_AGAIN)) {
+    if (lookup->is_prediction && (status == SR_COMMAND_REJECTED || status == SR_AGAIN)) {
         lookup->needs_entry = false; /* the state may be stale, or a prediction costs too much */
         return SR_OK;
     }
@@ -254,14 +255,10 @@ static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Index/Find", &strongroom__v1__find_request__descriptor, handle_find,
-     .flags = 0, .records_in = &strongroom__v1__find_response__descriptor},
-    {"/strongroom.v1.Index/Create", &strongroom__v1__index_create_request__descriptor,
-     handle_create, .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Index/Drop", &strongroom__v1__index_drop_request__descriptor, handle_drop,
-     .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Index/List", &strongroom__v1__index_list_request__descriptor, handle_list,
-     .flags = LINEARIZABLE},
+    {SR_METHOD_INDEX_FIND, handle_find, .flags = 0, .returns_records = true},
+    {SR_METHOD_INDEX_CREATE, handle_create, .flags = ADMIN_ONLY},
+    {SR_METHOD_INDEX_DROP, handle_drop, .flags = ADMIN_ONLY},
+    {SR_METHOD_INDEX_LIST, handle_list, .flags = LINEARIZABLE},
     {0},
 };
 

@@ -11,9 +11,10 @@
 #include "node/config/config.h"
 #include "proto/command.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "proto/validate.h"
-#include "storage/state/kv/command_values.h"
-#include "storage/state/kv/range.h"
+#include "storage/state/range/range.h"
+#include "storage/state/values/command_values.h"
 
 /* ---- Writes ---- */
 
@@ -94,27 +95,24 @@ static void copy_request(struct range_read *read, const Etcdserverpb__RangeReque
     }
 }
 
-static bool is_still_permitted(struct sr_api *api, const struct api_pending *pending,
-                               const ProtobufCMessage *request, struct api_batch *batch)
+static int authorize_again(struct sr_api *api, const struct api_pending *pending,
+                           const ProtobufCMessage *request, struct api_batch *batch)
 {
     api_access_refresh(api);
-    batch->error = api_permits_request(api, pending->call, request);
-    return batch->error == SR_API_NONE;
+    return sr_reject(&batch->err, api_permits_request(api, pending->call, request));
 }
 
 static int read_range(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                       struct api_batch *batch)
 {
     struct range_read *read = range_of(pending);
-    if (!is_still_permitted(api, pending, &read->request.base, batch)) {
-        return SR_INVALID;
-    }
+    SR_TRY(authorize_again(api, pending, &read->request.base, batch));
     if (read->range == NULL) {
         read->range = sr_range_new(&read->request);
         sr_range_set_page_bytes(read->range, pending->call->page_bytes);
         sr_range_read_retained(read->range, pending->call->reads_retained);
     }
-    int status = sr_range_step(read->range, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
+    int status = sr_range_step(read->range, view, SR_READ_BATCH_KEYS, &batch->err);
     batch->held_bytes =
         status == SR_OK || status == SR_AGAIN ? sr_range_held_bytes(read->range) : 0;
     return status;
@@ -199,7 +197,7 @@ static struct txn_read *txn_of(struct api_pending *pending)
 
 /* Unpacks the request again, unless that is done. An unpacked request can take far more memory than
  * its bytes, so waiting calls do not keep it. */
-static bool unpack_txn(struct api_pending *pending, struct api_batch *batch)
+static int unpack_txn(struct api_pending *pending, struct api_batch *batch)
 {
     struct txn_read *txn = txn_of(pending);
     struct sr_bytes message = pending->call->message;
@@ -208,8 +206,7 @@ static bool unpack_txn(struct api_pending *pending, struct api_batch *batch)
         txn->request = (const Etcdserverpb__TxnRequest *)sr_message_unpack(
             &etcdserverpb__txn_request__descriptor, &txn->arena, message.data, message.size, NULL);
     }
-    batch->error = txn->request == NULL ? SR_API_TOO_MANY_REQUESTS : SR_API_NONE;
-    return txn->request != NULL;
+    return txn->request != NULL ? SR_OK : sr_reject(&batch->err, SR_API_TOO_MANY_REQUESTS);
 }
 
 static void reset_txn(struct api_pending *pending)
@@ -224,14 +221,12 @@ static int read_txn(struct sr_api *api, struct api_pending *pending, struct sr_v
                     struct api_batch *batch)
 {
     struct txn_read *txn = txn_of(pending);
-    if (!unpack_txn(pending, batch) ||
-        !is_still_permitted(api, pending, &txn->request->base, batch)) {
-        return SR_INVALID;
-    }
+    SR_TRY(unpack_txn(pending, batch));
+    SR_TRY(authorize_again(api, pending, &txn->request->base, batch));
     if (txn->read == NULL) {
         txn->read = sr_txn_read_new(txn->request);
     }
-    int status = sr_txn_read_step(txn->read, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
+    int status = sr_txn_read_step(txn->read, view, SR_READ_BATCH_KEYS, &batch->err);
     batch->held_bytes =
         status == SR_OK || status == SR_AGAIN ? sr_txn_read_held_bytes(txn->read) : 0;
     batch->held_bytes += status == SR_AGAIN ? txn->arena.used_bytes : 0;
@@ -287,19 +282,13 @@ static void close_kv(void *state)
 }
 
 static const struct api_method methods[] = {
-    {"/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor, handle_range, .flags = 0,
-     .flags_for = range_flags, .records_in = &etcdserverpb__range_response__descriptor},
-    {"/etcdserverpb.KV/Put", &etcdserverpb__put_request__descriptor, handle_put, .flags = 0,
-     .records_in = &etcdserverpb__put_response__descriptor},
-    {"/etcdserverpb.KV/Txn", &etcdserverpb__txn_request__descriptor, handle_txn, .flags = 0,
-     .records_in = &etcdserverpb__txn_response__descriptor},
-    {"/etcdserverpb.KV/DeleteRange", &etcdserverpb__delete_range_request__descriptor,
-     handle_delete_range, .flags = 0,
-     .records_in = &etcdserverpb__delete_range_response__descriptor},
-    {"/etcdserverpb.KV/Compact", &etcdserverpb__compaction_request__descriptor, handle_compact,
-     .flags = ADMIN_ONLY | COMPACTS, .audit_name = "compaction"},
-    {"/etcdserverpb.KV/RangeStream", &etcdserverpb__range_request__descriptor, api_range_stream,
-     .flags = 0, .records_in = &etcdserverpb__range_stream_response__descriptor},
+    {SR_METHOD_KV_RANGE, handle_range, .flags = 0, .flags_for = range_flags,
+     .returns_records = true},
+    {SR_METHOD_KV_PUT, handle_put, .flags = 0, .returns_records = true},
+    {SR_METHOD_KV_TXN, handle_txn, .flags = 0, .returns_records = true},
+    {SR_METHOD_KV_DELETE_RANGE, handle_delete_range, .flags = 0, .returns_records = true},
+    {SR_METHOD_KV_COMPACT, handle_compact, .flags = ADMIN_ONLY | COMPACTS},
+    {SR_METHOD_KV_RANGE_STREAM, api_range_stream, .flags = 0, .returns_records = true},
     {0},
 };
 

@@ -12,8 +12,9 @@
 #include "node/api/core/shares.h"
 #include "node/api/kv/kv.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "proto/validate.h"
-#include "storage/state/kv/range.h"
+#include "storage/state/range/range.h"
 
 struct range_stream {
     struct api_stream stream;
@@ -60,7 +61,8 @@ static void pack_last(const struct sr_api *api, struct range_stream *range_strea
     struct sr_buf content = {0};
     api_header_append(api, &content, sr_range_header_revision(range_stream->range), term);
     sr_range_pack(range_stream->range, &content);
-    api_message_begin(sr_range_chunk(range_stream->range), content.size);
+    api_message_begin(sr_range_chunk(range_stream->range), SR_TAG_STREAM_RANGE_RESPONSE,
+                      content.size);
     sr_buf_append(sr_range_chunk(range_stream->range), content.data, content.size);
     sr_buf_close(&content);
     range_stream->is_last = true;
@@ -70,13 +72,12 @@ static void pack_last(const struct sr_api *api, struct range_stream *range_strea
 static bool read_batch(struct sr_api *api, struct range_stream *range_stream, struct sr_view *view,
                        uint64_t term)
 {
-    enum sr_api_error error = SR_API_NONE;
     struct sr_err err = {0};
-    int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &error, &err);
+    int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &err);
     if (status == SR_OK) {
         pack_last(api, range_stream, term);
-    } else if (status == SR_INVALID) {
-        api_stream_fail(api, &range_stream->stream, error);
+    } else if (status == SR_COMMAND_REJECTED) {
+        api_stream_fail(api, &range_stream->stream, sr_rejection(status, &err));
     } else if (status != SR_AGAIN) {
         api_stream_fail_read(api, &range_stream->stream, &err);
     }

@@ -9,9 +9,9 @@
 #include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
 #include "proto/command.h"
+#include "proto/message.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lease/leases.h"
-#include "storage/state/kv/response.h"
 #include "storage/state/lease/lease_read.h"
 
 static void propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
@@ -127,8 +127,6 @@ static void handle_lease_time_to_live(struct sr_api *api, struct sr_call *call,
 
 /* ---- LeaseLeases ---- */
 
-enum { RESPONSE_LEASES = 2, STATUS_ID = 1 };
-
 struct list_worker {
     struct api_worker worker;
     struct sr_buf body; /* valid once the thread has exited */
@@ -138,10 +136,15 @@ static void pack_leases(struct sr_store *store, struct sr_buf *body)
 {
     size_t count = 0;
     SR_AUTO_PTR(sr_free) int64_t *ids = sr_leases_list(store, sr_clock_monotonic_ms(), &count);
+    /* Protobuf merges concatenated messages, so each lease is packed as a response of its own. One
+     * message with all leases would need several times the memory of its encoding. */
+    Etcdserverpb__LeaseStatus lease = ETCDSERVERPB__LEASE_STATUS__INIT;
+    Etcdserverpb__LeaseLeasesResponse part = ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT;
+    part.leases = (Etcdserverpb__LeaseStatus *[]){&lease};
+    part.n_leases = 1;
     for (size_t i = 0; i < count; i++) {
-        size_t content = sr_response_begin(body, SR_RESPONSE_BYTES(RESPONSE_LEASES));
-        sr_response_number(body, SR_RESPONSE_NUMBER(STATUS_ID), ids[i]);
-        sr_response_end(body, content);
+        lease.id = ids[i];
+        sr_message_append(body, &part.base);
     }
 }
 
@@ -196,16 +199,11 @@ static void handle_lease_leases(struct sr_api *api, struct sr_call *call, Protob
 
 static const struct api_method methods[] = {
     /* Each renewal is authorized separately. */
-    {"/etcdserverpb.Lease/LeaseKeepAlive", &etcdserverpb__lease_keep_alive_request__descriptor,
-     api_lease_keep_alive, .flags = STREAM | OPEN, .audit_name = "lease.keep_alive"},
-    {"/etcdserverpb.Lease/LeaseGrant", &etcdserverpb__lease_grant_request__descriptor,
-     handle_lease_grant, .flags = 0, .audit_name = "lease.grant"},
-    {"/etcdserverpb.Lease/LeaseRevoke", &etcdserverpb__lease_revoke_request__descriptor,
-     handle_lease_revoke, .flags = 0, .audit_name = "lease.revoke"},
-    {"/etcdserverpb.Lease/LeaseTimeToLive", &etcdserverpb__lease_time_to_live_request__descriptor,
-     handle_lease_time_to_live, .flags = 0},
-    {"/etcdserverpb.Lease/LeaseLeases", &etcdserverpb__lease_leases_request__descriptor,
-     handle_lease_leases, .flags = 0},
+    {SR_METHOD_LEASE_KEEP_ALIVE, api_lease_keep_alive, .flags = STREAM | OPEN},
+    {SR_METHOD_LEASE_GRANT, handle_lease_grant, .flags = 0},
+    {SR_METHOD_LEASE_REVOKE, handle_lease_revoke, .flags = 0},
+    {SR_METHOD_LEASE_TIME_TO_LIVE, handle_lease_time_to_live, .flags = 0},
+    {SR_METHOD_LEASE_LEASES, handle_lease_leases, .flags = 0},
     {0},
 };
 

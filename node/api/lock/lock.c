@@ -51,8 +51,6 @@ static void handle_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMes
     api_subrequest_start(api, &waiter->subrequest, call, api_queue_release);
 }
 
-#define TXN "/etcdserverpb.KV/Txn"
-
 /* ---- Campaign ---- */
 
 static void on_elected(struct api_waiter *waiter, int64_t revision)
@@ -149,7 +147,7 @@ static void proclaim(struct api_subrequest *subrequest)
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
     build_put(&conditional, &op, &put, api_waiter_of(subrequest));
-    api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_proclaimed);
+    api_subrequest_send(subrequest, SR_METHOD_KV_TXN, &conditional.txn.base, on_proclaimed);
 }
 
 static void handle_proclaim(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -271,7 +269,7 @@ static void find_leader(struct api_subrequest *subrequest)
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request = api_queue_range(
         &observer_of(subrequest)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
-    api_subrequest_send(subrequest, "/etcdserverpb.KV/Range", &request.base, on_leader_read);
+    api_subrequest_send(subrequest, SR_METHOD_KV_RANGE, &request.base, on_leader_read);
 }
 
 static void close_observer(struct api_subrequest *subrequest)
@@ -302,18 +300,13 @@ static void handle_observe(struct sr_api *api, struct sr_call *call, ProtobufCMe
 }
 
 static const struct api_method methods[] = {
-    {"/v3lockpb.Lock/Lock", &v3lockpb__lock_request__descriptor, handle_lock, .flags = 0},
-    {"/v3lockpb.Lock/Unlock", &v3lockpb__unlock_request__descriptor, handle_unlock, .flags = 0},
-    {"/v3electionpb.Election/Campaign", &v3electionpb__campaign_request__descriptor,
-     handle_campaign, .flags = 0},
-    {"/v3electionpb.Election/Proclaim", &v3electionpb__proclaim_request__descriptor,
-     handle_proclaim, .flags = 0},
-    {"/v3electionpb.Election/Leader", &v3electionpb__leader_request__descriptor, handle_leader,
-     .flags = 0},
-    {"/v3electionpb.Election/Observe", &v3electionpb__leader_request__descriptor, handle_observe,
-     .flags = 0},
-    {"/v3electionpb.Election/Resign", &v3electionpb__resign_request__descriptor, handle_resign,
-     .flags = 0},
+    {SR_METHOD_LOCK, handle_lock, .flags = 0},
+    {SR_METHOD_LOCK_UNLOCK, handle_unlock, .flags = 0},
+    {SR_METHOD_ELECTION_CAMPAIGN, handle_campaign, .flags = 0},
+    {SR_METHOD_ELECTION_PROCLAIM, handle_proclaim, .flags = 0},
+    {SR_METHOD_ELECTION_LEADER, handle_leader, .flags = 0},
+    {SR_METHOD_ELECTION_OBSERVE, handle_observe, .flags = 0},
+    {SR_METHOD_ELECTION_RESIGN, handle_resign, .flags = 0},
     {0},
 };
 

@@ -22,8 +22,6 @@
 
 #define LEASE_SECONDS 60
 
-#define RANGE         "/etcdserverpb.KV/Range"
-#define TXN           "/etcdserverpb.KV/Txn"
 #define CREATED       ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
 #define MODIFIED      ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD
 
@@ -89,7 +87,7 @@ void api_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
     create.start_revision = revision;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    api_subrequest_send(subrequest, "/etcdserverpb.Watch/Watch", &request.base, step);
+    api_subrequest_send(subrequest, SR_METHOD_WATCH, &request.base, step);
 }
 
 /* Returns the response of a transaction whose failure branch first reads at least @keys_min keys.
@@ -145,7 +143,7 @@ static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
     conditional.otherwise[0] = &get_op;
     conditional.txn.failure = conditional.otherwise;
     conditional.txn.n_failure = 1;
-    api_subrequest_send(&waiter->subrequest, TXN, &conditional.txn.base, step);
+    api_subrequest_send(&waiter->subrequest, SR_METHOD_KV_TXN, &conditional.txn.base, step);
 }
 
 /* Removes the key of a disconnected client from the queue. */
@@ -203,7 +201,7 @@ void api_queue_release(struct api_subrequest *subrequest)
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     request.key = api_binary_data(&api_waiter_of(subrequest)->key);
     request.keys_only = 1;
-    api_subrequest_send(subrequest, RANGE, &request.base, on_key_read);
+    api_subrequest_send(subrequest, SR_METHOD_KV_RANGE, &request.base, on_key_read);
 }
 
 /* ---- Waiting ---- */
@@ -301,7 +299,7 @@ static void find_predecessor(struct api_subrequest *subrequest)
     request.max_create_revision = waiter->revision;
     request.limit = 2;
     request.keys_only = 1;
-    api_subrequest_send(subrequest, RANGE, &request.base, on_predecessor_read);
+    api_subrequest_send(subrequest, SR_METHOD_KV_RANGE, &request.base, on_predecessor_read);
 }
 
 /* ---- Entering ---- */
@@ -358,7 +356,7 @@ static void enqueue(struct api_subrequest *subrequest)
     conditional.txn.n_failure = 2;
     subrequest->run_to_completion =
         true; /* a key that is created must be removed if the client disconnects */
-    api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_enqueued);
+    api_subrequest_send(subrequest, SR_METHOD_KV_TXN, &conditional.txn.base, on_enqueued);
 }
 
 static void on_lease_granted(struct api_subrequest *subrequest)
@@ -381,8 +379,7 @@ static void start(struct api_subrequest *subrequest)
         return;
     }
     request.ttl = LEASE_SECONDS;
-    api_subrequest_send(subrequest, "/etcdserverpb.Lease/LeaseGrant", &request.base,
-                        on_lease_granted);
+    api_subrequest_send(subrequest, SR_METHOD_LEASE_GRANT, &request.base, on_lease_granted);
 }
 
 void api_queue_close(struct api_subrequest *subrequest)

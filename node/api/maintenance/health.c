@@ -84,10 +84,9 @@ static void handle_health_watch(struct sr_api *api, struct sr_call *call, Protob
 }
 
 static const struct api_method methods[] = {
-    {"/grpc.health.v1.Health/Check", &grpc__health__v1__health_check_request__descriptor,
-     handle_health, .flags = ON_ANY | OPEN | ON_FAILED_STORE},
-    {"/grpc.health.v1.Health/Watch", &grpc__health__v1__health_check_request__descriptor,
-     handle_health_watch, .flags = ON_ANY | STREAM | OPEN | ON_FAILED_STORE},
+    {SR_METHOD_HEALTH_CHECK, handle_health, .flags = ON_ANY | OPEN | ON_FAILED_STORE},
+    {SR_METHOD_HEALTH_WATCH, handle_health_watch,
+     .flags = ON_ANY | STREAM | OPEN | ON_FAILED_STORE},
     {0},
 };
 

@@ -234,20 +234,15 @@ static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMes
 }
 
 static const struct api_method methods[] = {
-    {"/etcdserverpb.Maintenance/Status", &etcdserverpb__status_request__descriptor, handle_status,
-     .flags = ON_ANY | DIAGNOSTIC},
-    {"/etcdserverpb.Maintenance/Alarm", &etcdserverpb__alarm_request__descriptor, handle_alarm,
-     .flags = ON_QUARANTINED | ADMIN_ONLY, .flags_for = alarm_flags},
-    {"/etcdserverpb.Maintenance/Hash", &etcdserverpb__hash_request__descriptor, api_hash,
-     .flags = ON_QUARANTINED | ADMIN_ONLY | AUDITED | READS_ALL_KEYS},
-    {"/etcdserverpb.Maintenance/HashKV", &etcdserverpb__hash_kvrequest__descriptor, api_hash_kv,
-     .flags = ON_QUARANTINED | ADMIN_ONLY | AUDITED | READS_ALL_KEYS},
-    {"/etcdserverpb.Maintenance/Defragment", &etcdserverpb__defragment_request__descriptor,
-     handle_defragment, .flags = ON_QUARANTINED | ADMIN_ONLY | AUDITED_ASYNC},
-    {"/etcdserverpb.Maintenance/Downgrade", &etcdserverpb__downgrade_request__descriptor,
-     handle_downgrade, .flags = ADMIN_ONLY},
-    {"/etcdserverpb.Maintenance/Snapshot", &etcdserverpb__snapshot_request__descriptor,
-     api_etcd_snapshot, .flags = ON_LEARNER | ADMIN_ONLY | STREAM | AUDITED},
+    {SR_METHOD_MAINTENANCE_STATUS, handle_status, .flags = ON_ANY | DIAGNOSTIC},
+    {SR_METHOD_MAINTENANCE_ALARM, handle_alarm, .flags = ON_QUARANTINED | ADMIN_ONLY,
+     .flags_for = alarm_flags},
+    {SR_METHOD_MAINTENANCE_HASH, api_hash, .flags = ON_QUARANTINED | ADMIN_ONLY | READS_ALL_KEYS},
+    {SR_METHOD_MAINTENANCE_HASH_KV, api_hash_kv,
+     .flags = ON_QUARANTINED | ADMIN_ONLY | READS_ALL_KEYS},
+    {SR_METHOD_MAINTENANCE_DEFRAGMENT, handle_defragment, .flags = ON_QUARANTINED | ADMIN_ONLY},
+    {SR_METHOD_MAINTENANCE_DOWNGRADE, handle_downgrade, .flags = ADMIN_ONLY},
+    {SR_METHOD_MAINTENANCE_SNAPSHOT, api_etcd_snapshot, .flags = ON_LEARNER | ADMIN_ONLY | STREAM},
     {0},
 };
 

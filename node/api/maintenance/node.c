@@ -94,7 +94,7 @@ static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessa
         return;
     }
     if (!atomic_load(api->env->sealing)) { /* the CLI repeats the call until the port is closed */
-        (void)api->hooks->audit(api, call, message, AUDITED_ASYNC);
+        (void)api->hooks->audit(api, call, message, SR_AUDITED_ASYNC);
     }
     api->env->seal(api->env->arg, call->actor, reason);
     Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
@@ -173,12 +173,9 @@ static void handle_reload(struct sr_api *api, struct sr_call *call, ProtobufCMes
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Node/Seal", &strongroom__v1__seal_request__descriptor, handle_seal,
-     .flags = OPEN | ALWAYS},
-    {"/strongroom.v1.Node/Reload", &strongroom__v1__reload_request__descriptor, handle_reload,
-     .flags = ON_ANY | ADMIN_ONLY | AUDITED_ASYNC},
-    {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
-     handle_tls_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT},
+    {SR_METHOD_NODE_SEAL, handle_seal, .flags = OPEN | ALWAYS},
+    {SR_METHOD_NODE_RELOAD, handle_reload, .flags = ON_ANY | ADMIN_ONLY},
+    {SR_METHOD_NODE_TLS_STATUS, handle_tls_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT},
     {0},
 };
 

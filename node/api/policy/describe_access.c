@@ -18,11 +18,6 @@
  * and the delegated roles. */
 #define PRIVILEGES_MAX (6 + API_DELEGATIONS)
 
-/* These methods check their callers themselves, so their flags do not show who may call them. */
-#define SEAL_METHOD      "/strongroom.v1.Node/Seal"
-#define SNAPSHOT_METHOD  "/etcdserverpb.Maintenance/Snapshot"
-#define FAILOVER_SERVICE "/strongroom.v1.Failover/"
-
 void api_redact_hash(char *hash)
 {
     if (hash[0] != 0) {
@@ -80,35 +75,52 @@ static struct privilege *add_privilege(struct privileges *privileges, const char
     return privilege;
 }
 
-/* Adds the methods that have one of @flags, or whose paths begin with @path, which may be NULL. */
+/* Selects methods whose handlers check the caller themselves, so that no flag describes them. */
+typedef bool method_filter(enum sr_method_id id);
+
+static bool is_seal(enum sr_method_id id)
+{
+    return id == SR_METHOD_NODE_SEAL;
+}
+
+static bool is_export(enum sr_method_id id)
+{
+    return id == SR_METHOD_MAINTENANCE_SNAPSHOT;
+}
+
+static bool is_failover(enum sr_method_id id)
+{
+    return sr_method_same_service(id, SR_METHOD_FAILOVER_STATUS);
+}
+
+/* Adds the methods that have one of @flags, and those that @filter selects, unless it is NULL. */
 static void add_methods(const struct privileges *privileges, struct privilege *privilege,
-                        unsigned flags, const char *path)
+                        unsigned flags, method_filter *filter)
 {
     for (const struct api_service *const *at = privileges->api->services; *at != NULL; at++) {
-        for (const struct api_method *method = (*at)->methods; method->path != NULL; method++) {
+        for (const struct api_method *method = (*at)->methods; method->handle != NULL; method++) {
             /* Being an administrator is not sufficient for these. */
-            bool needs_grant =
-                (method->flags & READS_ALL_KEYS) != 0 || strcmp(method->path, SNAPSHOT_METHOD) == 0;
+            bool needs_grant = (method->flags & READS_ALL_KEYS) != 0 || is_export(method->id);
             if (((method->flags & flags) != 0 && !needs_grant) ||
-                (path != NULL && strncmp(method->path, path, strlen(path)) == 0)) {
-                add_text(&privilege->methods, method->path);
+                (filter != NULL && filter(method->id))) {
+                add_text(&privilege->methods, sr_method(method->id)->path);
             }
         }
     }
 }
 
 static void add_setting(struct privileges *privileges, const char *setting, char *const *names,
-                        size_t count, unsigned flags, const char *path)
+                        size_t count, unsigned flags, method_filter *filter)
 {
     struct privilege *privilege = add_privilege(privileges, "", setting);
     for (size_t i = 0; i < count; i++) {
         add_text(&privilege->identities, names[i]);
     }
-    add_methods(privileges, privilege, flags, path);
+    add_methods(privileges, privilege, flags, filter);
 }
 
 static void add_role(struct privileges *privileges, const char *role, unsigned flags,
-                     const char *path)
+                     method_filter *filter)
 {
     struct privilege *privilege = add_privilege(privileges, "role ", role);
     for (size_t i = 0; i < privileges->users->n_users; i++) {
@@ -117,7 +129,7 @@ static void add_role(struct privileges *privileges, const char *role, unsigned f
             add_text(&privilege->identities, user->name);
         }
     }
-    add_methods(privileges, privilege, flags, path);
+    add_methods(privileges, privilege, flags, filter);
 }
 
 static bool has_erase_rule(const struct sr_access *access, const Strongroom__User *user)
@@ -151,15 +163,15 @@ static void list_privileges(struct privileges *privileges)
     bool lists_administrators = policy->cluster.administrators_count > 0;
     add_setting(privileges, "cluster.administrators", policy->cluster.administrators,
                 policy->cluster.administrators_count, ADMIN_ONLY | ROOT,
-                policy->cluster.sealers_count == 0 ? SEAL_METHOD : NULL);
+                policy->cluster.sealers_count == 0 ? is_seal : NULL);
     add_setting(privileges, "cluster.sealers", policy->cluster.sealers,
-                policy->cluster.sealers_count, 0, SEAL_METHOD);
+                policy->cluster.sealers_count, 0, is_seal);
     if (config != NULL) {
         add_setting(privileges, "cluster.failover_operators", config->cluster.failover_operators,
-                    config->cluster.failover_operators_count, 0, FAILOVER_SERVICE);
+                    config->cluster.failover_operators_count, 0, is_failover);
     }
     add_role(privileges, SR_ROOT, lists_administrators ? ROOT : ADMIN_ONLY | ROOT, NULL);
-    add_role(privileges, SR_ROLE_EXPORT, 0, SNAPSHOT_METHOD);
+    add_role(privileges, SR_ROLE_EXPORT, 0, is_export);
     for (size_t i = 0; i < API_DELEGATIONS; i++) {
         add_role(privileges, api_delegations[i].role, api_delegations[i].flags, NULL);
     }

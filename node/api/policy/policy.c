@@ -115,7 +115,7 @@ static void decide(struct sr_api *api, struct sr_call *call, Strongroom__V1__Pol
                    const char *reason)
 {
     if (strlen(reason) > SR_ERASURE_TEXT_BYTES_MAX) {
-        sr_call_fail_api(call, SR_API_ERASURE_REASON);
+        sr_call_fail_api(call, SR_API_REASON_INVALID);
     } else {
         api_policy_propose(api, call, change);
     }
@@ -221,39 +221,26 @@ static void handle_remove_dictionary(struct sr_api *api, struct sr_call *call,
 }
 
 static const struct api_method methods[] = {
-    {"/strongroom.v1.Policy/Get", &strongroom__v1__policy_get_request__descriptor, handle_get,
-     .flags = ADMIN_ONLY | READS_AUDIT, .flags_for = flags_for_get},
-    {"/strongroom.v1.Policy/Apply", &strongroom__v1__policy_apply_request__descriptor, handle_apply,
-     .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Policy/Confirm", &strongroom__v1__pending_action_request__descriptor,
-     handle_confirm, .flags = ADMIN_ONLY | PRIVACY, .audit_name = "pending.confirm"},
-    {"/strongroom.v1.Policy/Cancel", &strongroom__v1__pending_action_request__descriptor,
-     handle_cancel, .flags = ADMIN_ONLY | PRIVACY, .audit_name = "pending.cancel"},
-    {"/strongroom.v1.Policy/RevokeIdentity", &strongroom__v1__identity_request__descriptor,
-     handle_revoke_identity, .flags = ADMIN_ONLY | FOR_REVOKED | ON_QUARANTINED},
-    {"/strongroom.v1.Policy/ReinstateIdentity", &strongroom__v1__identity_request__descriptor,
-     handle_reinstate_identity, .flags = ADMIN_ONLY | FOR_REVOKED | ON_QUARANTINED},
-    {"/strongroom.v1.Policy/DescribeAccess", &strongroom__v1__describe_access_request__descriptor,
-     api_describe_access, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {"/strongroom.v1.Policy/OpenEmergencyAccess",
-     &strongroom__v1__emergency_access_request__descriptor, handle_open_emergency,
-     .flags = ADMIN_ONLY, .audit_name = "policy.open_emergency"},
-    {"/strongroom.v1.Policy/CloseEmergencyAccess",
-     &strongroom__v1__emergency_access_request__descriptor, handle_close_emergency,
-     .flags = ADMIN_ONLY, .audit_name = "policy.close_emergency"},
-    {"/strongroom.v1.Policy/Hold", &strongroom__v1__hold_request__descriptor, handle_hold,
-     .flags = ADMIN_ONLY | PRIVACY},
-    {"/strongroom.v1.Policy/ReleaseHold", &strongroom__v1__hold_request__descriptor,
-     handle_release_hold, .flags = ADMIN_ONLY | PRIVACY},
-    {"/strongroom.v1.Policy/ListHolds", &strongroom__v1__list_holds_request__descriptor,
-     handle_list_holds, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
-    {"/strongroom.v1.Policy/Purge", &strongroom__v1__purge_request__descriptor, handle_purge,
-     .flags = ADMIN_ONLY | PRIVACY},
-    {"/strongroom.v1.Policy/AddDictionary", &strongroom__v1__add_dictionary_request__descriptor,
-     handle_add_dictionary, .flags = ADMIN_ONLY},
-    {"/strongroom.v1.Policy/RemoveDictionary",
-     &strongroom__v1__remove_dictionary_request__descriptor, handle_remove_dictionary,
-     .flags = ADMIN_ONLY},
+    {SR_METHOD_POLICY_GET, handle_get, .flags = ADMIN_ONLY | READS_AUDIT,
+     .flags_for = flags_for_get},
+    {SR_METHOD_POLICY_APPLY, handle_apply, .flags = ADMIN_ONLY},
+    {SR_METHOD_POLICY_CONFIRM, handle_confirm, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_POLICY_CANCEL, handle_cancel, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_POLICY_REVOKE_IDENTITY, handle_revoke_identity,
+     .flags = ADMIN_ONLY | FOR_REVOKED | ON_QUARANTINED},
+    {SR_METHOD_POLICY_REINSTATE_IDENTITY, handle_reinstate_identity,
+     .flags = ADMIN_ONLY | FOR_REVOKED | ON_QUARANTINED},
+    {SR_METHOD_POLICY_DESCRIBE_ACCESS, api_describe_access,
+     .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_POLICY_OPEN_EMERGENCY_ACCESS, handle_open_emergency, .flags = ADMIN_ONLY},
+    {SR_METHOD_POLICY_CLOSE_EMERGENCY_ACCESS, handle_close_emergency, .flags = ADMIN_ONLY},
+    {SR_METHOD_POLICY_HOLD, handle_hold, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_POLICY_RELEASE_HOLD, handle_release_hold, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_POLICY_LIST_HOLDS, handle_list_holds,
+     .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_POLICY_PURGE, handle_purge, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_POLICY_ADD_DICTIONARY, handle_add_dictionary, .flags = ADMIN_ONLY},
+    {SR_METHOD_POLICY_REMOVE_DICTIONARY, handle_remove_dictionary, .flags = ADMIN_ONLY},
     {0},
 };
 

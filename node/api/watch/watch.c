@@ -755,9 +755,7 @@ static void handle_watch(struct sr_api *api, struct sr_call *call, ProtobufCMess
 
 static const struct api_method methods[] = {
     /* Each watcher is authorized separately. */
-    {"/etcdserverpb.Watch/Watch", &etcdserverpb__watch_request__descriptor, handle_watch,
-     .flags = STREAM | OPEN | CHECKS_TOKEN, .audit_name = "watch",
-     .records_in = &etcdserverpb__watch_response__descriptor},
+    {SR_METHOD_WATCH, handle_watch, .flags = STREAM | OPEN | CHECKS_TOKEN, .returns_records = true},
     {0},
 };
 

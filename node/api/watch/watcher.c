@@ -197,9 +197,6 @@ void watch_history_discard(struct api_watches *watches, const struct watcher *wa
 
 /* ---- Sending: if the client is slow, a watcher keeps only its position ---- */
 
-#define FIELD_WATCH_ID 0x10
-#define FIELD_FRAGMENT 0x38
-
 bool watch_is_blocked(const struct watch_stream *stream, const struct watcher *watcher)
 {
     return stream->denied != SR_API_NONE || stream->is_full || stream->is_paused ||
@@ -228,8 +225,8 @@ bool watch_send_events(struct api_watches *watches, struct watcher *watcher, int
 {
     struct watch_stream *stream = watcher->stream;
     api_header_append(watches->api, events, revision, watches->term);
-    api_number_append(events, FIELD_WATCH_ID, (uint64_t)watcher->id);
-    api_number_append(events, FIELD_FRAGMENT, is_fragment);
+    api_number_append(events, SR_TAG_WATCH_WATCH_ID, (uint64_t)watcher->id);
+    api_number_append(events, SR_TAG_WATCH_FRAGMENT, is_fragment);
     if (!send_or_block(watches, stream, events)) {
         return false;
     }

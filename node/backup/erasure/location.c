@@ -22,7 +22,7 @@ static void set_name(const struct sr_config_target *config, const struct sr_targ
                      struct sr_key_location *location)
 {
     const char *url = sr_target_title(target);
-    const char *endpoint = strncmp(url, "s3:", strlen("s3:")) == 0 ? config->endpoint : NULL;
+    const char *endpoint = sr_target_is_local(url) ? NULL : config->settings.endpoint;
     (void)snprintf(location->name, sizeof(location->name), "%s%s%s", url,
                    endpoint != NULL ? " at " : "", endpoint != NULL ? endpoint : "");
 }

@@ -108,7 +108,11 @@ static void add_incremental(struct sr_readable_backups *readable,
     backup.target = chain->target;
     backup.revision = erasure->revision;
     backup.expires_ms = target == NULL ? 0 : later(locked_ms, window_end(config, erasure->time_ms));
-    if ((chain->objects > 0 && chain->since_revision < erasure->revision) || locked_ms > now_ms) {
+    /* A gap raises since_revision, but the backups before it stay readable until they are pruned.
+     */
+    bool has_older = chain->objects > 0 && chain->start_revision < erasure->revision &&
+                     chain->pruned_revision < erasure->revision;
+    if (has_older || locked_ms > now_ms) {
         add(readable, backup);
     }
 }

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the manifests that stand for all backups of a superseded cluster at one target.
+ * Finds the manifests that stand for all backups of a superseded cluster at one target (decision
+ * 0210).
+ *
+ * A takeover records the digests of the newest manifests that it has read, and those are inherited.
+ * Anything else is a remainder, which must be kept, because it can have records or legal holds that
+ * this cluster lacks. A month has up to 260,000 manifests, so a survey cannot read them all.
  *
  * An inherited manifest stands for the earlier backups of its own chain only. Each target has its
  * own chains with their own sequences, and any writer of this target can copy a manifest from
@@ -8,7 +13,7 @@
  * signed manifest names the target that it was made for. So a walk goes through the manifests of
  * one kind, from the highest sequence down:
  *
- *   not inherited                 it is a remainder; stop
+ *   unread by any takeover        it is a remainder; stop
  *   native: made for this target  it stands for the rest; stop
  *   made for another target       it stands for that target's chain, which is skipped; continue
  *
@@ -21,17 +26,22 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "node/backup/remainder/survey.h"
 #include "proto/message.h"
 #include "storage/encryption/signed.h"
 
-/* The most chains of other targets that a walk skips. */
+/* The most chains of other targets that a walk skips. Any manifests that are left at that limit
+ * count as a remainder. */
 #define CHAINS_MAX ((size_t)2 * SR_BACKUP_TARGETS_MAX)
 
 void sr_manifest_names_add(struct sr_manifest_names *names, const struct sr_object_parts *parts)
 {
     struct sr_manifest_ring *ring =
         parts->kind == SR_ARCHIVE_FULL ? &names->full : &names->incremental;
+    /* The listing is in ascending order, so the ring keeps the highest sequences. The revision of
+     * an overwritten name is remembered, because run_walk must know whether it could have
+     * mattered. */
     struct sr_object_parts *slot = &ring->list[ring->count++ % SR_SURVEY_MANIFESTS_MAX];
     if (slot->revision > ring->omitted_revision) {
         ring->omitted_revision = slot->revision;
@@ -53,7 +63,8 @@ static void name_of(const struct sr_object_parts *parts, char ret[SR_OBJECT_NAME
                    SR_OBJECT_MANIFEST, ret);
 }
 
-/* No takeover has inherited this digest, and a discard covers it. */
+/* Gives @found a substitute digest. No takeover has inherited it, so the object is a remainder. It
+ * is the same in every survey, so `strongroom backup discard` can cover it. */
 static int use_digest_of_name(struct found *found, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -74,8 +85,11 @@ static int read_manifest(struct sr_target *target, struct found *found, struct s
     size_t size = 0;
     name_of(&found->parts, name);
     int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
+    /* An oversized object is an invalid manifest, and no failure of the target. */
     if (status != SR_LIMIT) {
         SR_TRY(status);
+        /* The signer need not be checked. A forged manifest has a digest that was never
+         * inherited. */
         (void)sr_manifest_open((struct sr_bytes){data, size},
                                &(struct sr_manifest_expect){.name = name}, &manifest,
                                &(struct sr_err){0});
@@ -103,7 +117,8 @@ struct walk {
     enum sr_remainder remainder;
 };
 
-/* A lifecycle rule may have moved an old manifest to cold storage, so a native one is read once. */
+/* A lifecycle rule may have moved an old manifest to cold storage, so a native one is read once.
+ * The catalog does not record the chain of any other manifest, so those must be read again. */
 static int get_manifest(const struct walk *walk, struct found *found, struct sr_err *err)
 {
     for (size_t i = 0; walk->known != NULL && i < walk->known->n_newest; i++) {
@@ -118,7 +133,10 @@ static int get_manifest(const struct walk *walk, struct found *found, struct sr_
     return read_manifest(walk->task->target, found, err);
 }
 
-/* Of equal ones, the later is the result, because that is the target's own. */
+/* enum sr_remainder ascends by what this cluster lacks: nothing, only records (as after a restore
+ * to an earlier point), or possibly legal holds too. This makes @found the result, unless this
+ * cluster lacks more of one that was visited before. Among equals, the one that is visited last
+ * wins, because the walk ends at the target's own manifest. */
 static void consider(struct walk *walk, const struct found *found)
 {
     enum sr_remainder remainder = sr_backup_remainder_of_digest(
@@ -129,7 +147,7 @@ static void consider(struct walk *walk, const struct found *found)
     }
 }
 
-/* An invalid manifest is inherited only after a discard, which has covered all that was there. */
+/* Reads one manifest, and considers it if it is the newest of its chain. */
 static int visit(struct walk *walk, const struct sr_object_parts *parts, struct sr_err *err)
 {
     struct found found = {.parts = *parts};
@@ -141,6 +159,8 @@ static int visit(struct walk *walk, const struct sr_object_parts *parts, struct 
     }
     walk->heads[walk->head_count++] = found;
     consider(walk, &found);
+    /* Nothing is worse than an unread remainder, so the rest cannot change the result. An invalid
+     * manifest is inherited only after a discard, which has covered all that was there. */
     walk->is_stopped = walk->remainder == SR_REMAINDER_UNREAD || found.chain[0] == 0 ||
                        strcmp(found.chain, walk->last_chain) == 0;
     return SR_OK;
@@ -158,7 +178,10 @@ static int run_walk(struct walk *walk, const struct sr_manifest_ring *ring, stru
         }
     }
     bool has_more = left > omitted || (omitted > 0 && ring->omitted_revision >= walk->min_revision);
-    if (!walk->is_stopped && has_more) { /* nothing shows that the others are inherited */
+    /* The walk has reached a limit, and nothing shows that the other manifests are inherited. They
+     * count as a remainder, or enough copies could hide one. The highest name stands for them, so a
+     * discard does not cover a backup that is added later. */
+    if (!walk->is_stopped && has_more) {
         struct found last = {.parts = ring->list[(ring->count - 1) % SR_SURVEY_MANIFESTS_MAX]};
         SR_TRY(use_digest_of_name(&last, err));
         consider(walk, &last);
@@ -168,6 +191,8 @@ static int run_walk(struct walk *walk, const struct sr_manifest_ring *ring, stru
 
 /* ---- Both kinds ---- */
 
+/* Adds @found to the entry for the catalog, unless the walk has found no manifest of its kind.
+ * is_native lets the next survey reuse the digest (get_manifest). */
 static void add_result(struct sr_superseded *superseded, const struct found *found)
 {
     if (found->parts.sequence == 0) {
@@ -191,22 +216,28 @@ int sr_superseded_find_newest(const struct sr_survey_task *task,
                               struct sr_superseded *superseded, struct sr_err *err)
 {
     const Strongroom__SupersededBackups *entry = &superseded->entry;
+    sr_check(entry->n_newest == 0); /* the list has space for one manifest of each kind */
     struct walk full = {.task = task,
                         .catalog = catalog,
                         .known = sr_backup_superseded(catalog, entry->target, entry->cluster_id),
                         .last_chain = entry->target};
     struct walk incremental = full;
     SR_TRY(run_walk(&full, &names->full, err));
-    /* A takeover does not open the incremental backups that precede the last full one. */
+    /* A takeover does not open the incremental backups that precede the last full one. So those
+     * have no inherited digest, and would be false remainders. With several chains, the lowest
+     * revision counts, so that no chain's later backups are ignored. */
     for (size_t i = 0; i < full.head_count; i++) {
         if (i == 0 || full.heads[i].parts.revision < incremental.min_revision) {
             incremental.min_revision = full.heads[i].parts.revision;
         }
     }
+    /* This covers a renamed target, whose manifests all have the old name. The walk would otherwise
+     * continue to its limit, and report a false remainder. */
     if (full.head_count == 1) {
         incremental.last_chain = full.heads[0].chain;
     }
     SR_TRY(run_walk(&incremental, &names->incremental, err));
+    /* The full backup must come first. objects.c looks for it there, to delete it last. */
     add_result(superseded, &full.result);
     add_result(superseded, &incremental.result);
     return SR_OK;

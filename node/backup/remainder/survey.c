@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs a survey:
+ * Surveys what superseded clusters have left at one backup target (decision 0205). Those are the
+ * clusters that this one has replaced by a takeover: a restore, a recovery, or a promotion.
+ *
+ * Their subject keys, which encrypt the records of each person, must be deleted, or no erasure
+ * could complete. That is allowed if their backups are inherited, which means that this cluster has
+ * their contents or has given them up. Anything else is a remainder. It can have records or legal
+ * holds that this cluster lacks, so it is kept, and reported to the replicated catalog.
  *
  *   find the clusters ──► list each ──► inherited, and is it safe? ──► delete ──► report
  *
@@ -25,8 +31,11 @@
 #include "storage/backup/subject_keys.h"
 
 #define MS_NS UINT64_C(1000000)
-/* Of surveys that only let backups expire. */
+/* The interval of surveys when nothing has changed or failed. Those mainly let backups expire. */
 #define SURVEY_INTERVAL_MS UINT64_C(3600000)
+/* Limits the memory and the requests of a survey. It is more than the catalog can list, because a
+ * cluster stays announced after all of its backups have expired. */
+#define CLUSTERS_MAX 1024
 
 int sr_survey_open(struct sr_survey_task *task, const struct sr_backup_context *context,
                    const struct sr_announcer *announcer, struct sr_err *err)
@@ -56,12 +65,18 @@ void sr_survey_close(struct sr_survey_task *task)
 struct survey {
     struct sr_survey_task *task;
     const Strongroom__BackupCatalog *catalog;
-    struct sr_superseded clusters[SR_SUPERSEDED_MAX]; /* in no order */
+    struct sr_superseded *clusters[CLUSTERS_MAX]; /* in no order */
     size_t count;
-    uint64_t deleted_keys_of[SR_SUPERSEDED_MAX];
+    bool has_omitted; /* a further cluster did not fit */
+    /* The clusters whose subject keys this survey has deleted. A report that names one enters the
+     * audit log, so it is proposed even if it changes nothing else. */
+    uint64_t deleted_keys_of[CLUSTERS_MAX];
     size_t deleted_count;
-    bool is_checked;         /* whether a deletion is safe */
+    /* Whether check_deletion has run. It reads the target, so it runs at most once in a survey. */
+    bool is_checked;
     struct sr_err rejection; /* the result of that */
+    /* Subject keys are left that should be deleted. Erasures wait for that, so the next survey is
+     * due soon. */
     bool must_retry;
 };
 
@@ -77,13 +92,16 @@ static struct survey *survey_new(struct sr_survey_task *task,
 static void survey_free(struct survey *survey)
 {
     for (size_t i = 0; i < survey->count; i++) {
-        sr_superseded_close(&survey->clusters[i]);
+        sr_superseded_close(survey->clusters[i]);
+        sr_free(survey->clusters[i]);
     }
     sr_free(survey);
 }
 SR_DEFINE_AUTO_PTR(survey_free, struct survey *);
 
-/* Returns NULL for this cluster itself, and if there are too many. */
+/* Finds or adds the entry for @cluster_id. Returns NULL if there are too many, and for this cluster
+ * itself, whose objects can also be stored under another ID than its own. That happens if objects
+ * signed by another key were there first. */
 static struct sr_superseded *add_cluster(struct survey *survey, uint64_t cluster_id)
 {
     const struct sr_survey_task *task = survey->task;
@@ -93,21 +111,26 @@ static struct sr_superseded *add_cluster(struct survey *survey, uint64_t cluster
         return NULL;
     }
     for (size_t i = 0; i < survey->count; i++) {
-        if (survey->clusters[i].entry.cluster_id == cluster_id) {
-            return &survey->clusters[i];
+        if (survey->clusters[i]->entry.cluster_id == cluster_id) {
+            return survey->clusters[i];
         }
     }
-    if (survey->count == SR_SUPERSEDED_MAX) {
+    if (survey->count == CLUSTERS_MAX) {
+        survey->has_omitted = true;
         return NULL;
     }
-    sr_superseded_init(&survey->clusters[survey->count], task->config->name, cluster_id);
-    return &survey->clusters[survey->count++];
+    struct sr_superseded *added = sr_alloc(sizeof(*added));
+    sr_superseded_init(added, task->config->name, cluster_id);
+    survey->clusters[survey->count++] = added;
+    return added;
 }
 
 static int add_key_holders_at(struct survey *survey, struct sr_target *target, uint64_t lineage,
                               struct sr_err *err)
 {
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
+    /* In a versioned bucket, a key can remain as an old version that an ordinary listing omits. But
+     * not every target allows versions to be listed. */
     if (sr_subject_keys_list_versions(target, lineage, &list, &(struct sr_err){0}) != SR_OK) {
         SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
     }
@@ -120,7 +143,8 @@ static int add_key_holders_at(struct survey *survey, struct sr_target *target, u
     return SR_OK;
 }
 
-/* Adds the other clusters that have stored this one's subject keys. */
+/* Adds the other clusters that have stored this one's subject keys. With epoch 0, the erasure state
+ * is not initialized, and has no lineage (the ID under which the keys are stored) to look for. */
 static int add_key_holders(struct survey *survey, struct sr_err *err)
 {
     const struct sr_survey_task *task = survey->task;
@@ -132,6 +156,11 @@ static int add_key_holders(struct survey *survey, struct sr_err *err)
         SR_TRY(add_key_holders_at(survey, task->separate_target, state->lineage, err));
     }
     return SR_OK;
+}
+
+static void add_announced(void *arg, const Strongroom__Generation *generation)
+{
+    (void)add_cluster(arg, generation->cluster_id);
 }
 
 /* Every cluster announces itself, but anyone can delete an announcement, and the objects of a
@@ -149,17 +178,31 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
     }
     SR_TRY(sr_backup_list_announced(task->context, task->config, task->target, &announced, err));
     for (size_t i = 0; i < announced.count; i++) {
-        (void)add_cluster(survey, announced.list[i].cluster_id);
+        add_announced(survey, &announced.list[i]);
+    }
+    /* A full list has only the highest names, and those may all be forged. */
+    if (announced.count == SR_ANNOUNCED_MAX) {
+        SR_TRY(sr_announcements_each(task->target, announced.list[0].store_id, add_announced,
+                                     survey, err));
     }
     for (size_t i = 0; i < catalog->n_inherited; i++) {
         (void)add_cluster(survey, catalog->inherited[i]->cluster_id);
+    }
+    /* An omitted cluster may have a remainder, so nothing may be deleted or reported. */
+    if (survey->has_omitted) {
+        return sr_err_set(err, SR_LIMIT,
+                          "the target names more than %d clusters: delete the invalid "
+                          "announcements and subject keys",
+                          CLUSTERS_MAX);
     }
     return SR_OK;
 }
 
 /* ---- Deleting ---- */
 
-/* The newest full backup that a restore can rely on; NULL: there is none. */
+/* Returns this cluster's newest tested full backup, or simply the newest if restore tests are
+ * disabled, since nothing could ever be deleted otherwise. Returns NULL if that backup is missing
+ * or has failed a test. No older one is tried, which only delays the deletion. */
 static const Strongroom__BackupEntry *reliable_backup(const struct sr_survey_task *task,
                                                       const Strongroom__BackupCatalog *catalog)
 {
@@ -186,8 +229,9 @@ static int check_exists(const struct sr_survey_task *task, const Strongroom__Bac
     return SR_OK;
 }
 
-/* SR_AGAIN: the target lacks a reliable backup, or @keys the subject keys. The catalog does not
- * show that, because anyone with the target's credentials can delete them. */
+/* Checks that this cluster could be restored from the target. Returns SR_AGAIN if the target lacks
+ * a reliable backup, or if @keys lacks the subject keys. The catalog does not show that, because
+ * anyone with the target's credentials can delete them. */
 static int check_restorable(const struct sr_survey_task *task,
                             const Strongroom__BackupCatalog *catalog, struct sr_target *keys,
                             struct sr_err *err)
@@ -211,17 +255,21 @@ static int check_deletion(const struct survey *survey, struct sr_err *err)
     /* The keys of a remainder's records need not be under its own ID. A cluster that had inherited
      * it has deleted those, and its own are then the last copy. */
     for (size_t i = 0; i < survey->count; i++) {
-        const Strongroom__SupersededBackups *entry = &survey->clusters[i].entry;
+        const Strongroom__SupersededBackups *entry = &survey->clusters[i]->entry;
         if (sr_backup_remainder(survey->catalog, entry) != SR_REMAINDER_NONE) {
             return sr_err_set(err, SR_AGAIN,
                               "the remainder of cluster %016" PRIx64 " may need them",
                               entry->cluster_id);
         }
     }
+    /* A running cluster can still store records and legal holds that need its keys. */
     if (!task->inputs.are_others_silent) {
         return sr_err_set(err, SR_AGAIN, "another cluster of this store may still be running");
     }
-    if (!sr_erasures_are_witnessed(task->context)) { /* the old keys may be the last of one */
+    /* The old keys may be the last copy of an erased subject's key. That must stay until every
+     * target and standby region has the erasure, so that no takeover can lack it (decision
+     * 0204). */
+    if (!sr_erasures_are_witnessed(task->context)) {
         return sr_err_set(err, SR_AGAIN, "an erasure is not witnessed yet");
     }
     return check_restorable(task, survey->catalog,
@@ -249,11 +297,12 @@ static int delete_inherited(struct survey *survey, struct sr_superseded *cluster
                "target=%s cluster=%016" PRIx64, task->config->name, cluster->entry.cluster_id);
     }
     SR_TRY(sr_superseded_expire(task, survey->catalog, cluster, err));
+    /* Backups may have expired, and the report must show what is left. */
     return cluster->entry.backups > 0 ? sr_superseded_list(task, survey->catalog, cluster, err)
                                       : SR_OK;
 }
 
-/* The text may quote the server. */
+/* Stores @text as printable ASCII, because it may quote the target's server. */
 static void set_error(struct sr_superseded *cluster, const char *text)
 {
     for (size_t i = 0; text[i] != 0 && i + 1 < sizeof(cluster->error); i++) {
@@ -261,8 +310,8 @@ static void set_error(struct sr_superseded *cluster, const char *text)
     }
 }
 
-/* A failure to delete is reported with the entry. Only one to list fails the survey, because the
- * entry could then hide a remainder. */
+/* Deletes what may be deleted of @cluster. A failure to delete is reported with the entry. Only a
+ * failure to list fails the survey, because the entry could then hide a remainder. */
 static int review(struct survey *survey, struct sr_superseded *cluster, struct sr_err *err)
 {
     struct sr_err cause = {0};
@@ -271,10 +320,12 @@ static int review(struct survey *survey, struct sr_superseded *cluster, struct s
         return SR_OK;
     }
     survey->must_retry = survey->must_retry || cluster->entry.has_keys;
+    /* A deletion that merely has to wait is worth reporting only if it delays erasures. */
     if (cluster->entry.has_keys || cause.status != SR_AGAIN) {
         set_error(cluster, cause.text);
     }
-    /* The deletion may have failed in its own listing, and left the entry incomplete. */
+    /* The deletion may have failed in its own listing, and left the entry incomplete. After a
+     * rejection, no deletion has begun, so the first listing is still valid. */
     return survey->rejection.status != SR_OK
                ? SR_OK
                : sr_superseded_list(survey->task, survey->catalog, cluster, err);
@@ -282,6 +333,8 @@ static int review(struct survey *survey, struct sr_superseded *cluster, struct s
 
 /* ---- Reporting ---- */
 
+/* Whether @report would change nothing. Every voter surveys each target repeatedly, and would
+ * otherwise add a log entry each time. */
 static bool is_in_catalog(const Strongroom__BackupCatalog *catalog,
                           const Strongroom__BackupSurvey *report)
 {
@@ -311,19 +364,29 @@ static int report(struct survey *survey, struct sr_err *err)
 {
     const struct sr_survey_task *task = survey->task;
     const struct sr_backup_env *env = &task->context->env;
-    Strongroom__SupersededBackups *entries[SR_SUPERSEDED_MAX];
+    Strongroom__SupersededBackups *entries[CLUSTERS_MAX];
     Strongroom__BackupSurvey result = STRONGROOM__BACKUP_SURVEY__INIT;
     result.target = task->config->name;
     result.superseded = entries;
+    /* A cluster that is still running can store further backups, with further legal holds. If the
+     * takeover has missed a source, erasures wait for a final report. */
     result.is_final = task->inputs.are_others_silent;
     result.deleted_keys_of = survey->deleted_keys_of;
     result.n_deleted_keys_of = survey->deleted_count;
     for (size_t i = 0; i < survey->count; i++) {
-        Strongroom__SupersededBackups *entry = &survey->clusters[i].entry;
+        Strongroom__SupersededBackups *entry = &survey->clusters[i]->entry;
+        /* A cluster that has no keys here, and was never seen with backups, needs none of the
+         * catalog's limited entries. */
         if (entry->newest_ms != 0 || entry->n_newest > 0 || entry->has_keys) {
             entries[result.n_superseded++] = entry;
         }
     }
+    /* The catalog holds no more, and a shortened report could omit a remainder. */
+    if (result.n_superseded > SR_SUPERSEDED_MAX) {
+        return sr_err_set(err, SR_LIMIT, "the target has objects of more than %d other clusters",
+                          SR_SUPERSEDED_MAX);
+    }
+    /* The catalog is read again, because another voter may have reported during this survey. */
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(task->context->store);
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(SURVEY, survey, &result);
     enum sr_api_error error =
@@ -336,20 +399,24 @@ static int run_survey(struct survey *survey, struct sr_err *err)
     const struct sr_survey_task *task = survey->task;
     struct sr_announced announced;
     SR_TRY(find_clusters(survey, err));
+    /* All clusters are listed before anything is deleted, because a remainder of any of them
+     * prevents every deletion. */
     for (size_t i = 0; i < survey->count; i++) {
-        SR_TRY(sr_superseded_list(task, survey->catalog, &survey->clusters[i], err));
+        SR_TRY(sr_superseded_list(task, survey->catalog, survey->clusters[i], err));
     }
     for (size_t i = 0; i < survey->count; i++) {
-        SR_TRY(review(survey, &survey->clusters[i], err));
+        SR_TRY(review(survey, survey->clusters[i], err));
     }
-    /* If the disk has gone meanwhile, the listings were empty, and would show no remainder. */
+    /* If the disk has gone meanwhile, the listings were empty, and would show no remainder. This
+     * call fails for a target that has lost everything. */
     SR_TRY(sr_backup_list_announced(task->context, task->config, task->target, &announced, err));
     return report(survey, err);
 }
 
 /* ---- Steps ---- */
 
-/* Makes a survey due if its inputs have changed. */
+/* Makes a survey due if its inputs have changed. Otherwise a deletion that has become possible
+ * could wait for an hour, and erasures with it. */
 static void watch_inputs(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
 {
     const Strongroom__BackupEntry *reliable = reliable_backup(task, catalog);
@@ -359,9 +426,11 @@ static void watch_inputs(struct sr_survey_task *task, const Strongroom__BackupCa
                                        sr_announcer_summary(task->announcer).are_others_silent,
                                    .are_erasures_witnessed = true};
     for (size_t i = 0; i < catalog->n_inherited; i++) {
+        /* A discard can change an existing entry, which the number of entries would not show. */
         now.inherited += catalog->inherited[i]->has_records;
     }
-    /* Otherwise each erasure would cause a survey, for as long as the old backups are retained. */
+    /* Erasures are watched only while inherited keys wait for their deletion. Otherwise each
+     * erasure would cause a survey, for as long as the old backups are retained. */
     for (size_t i = 0; i < catalog->n_superseded; i++) {
         if (catalog->superseded[i]->has_keys &&
             sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_NONE) {
@@ -384,12 +453,15 @@ static bool has_late_keys(struct sr_survey_task *task, const Strongroom__BackupC
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
     SR_AUTO_PTR(survey_free) struct survey *survey = survey_new(task, catalog);
+    /* Before the first erasure, late keys cannot expose an erased subject, so they can wait for the
+     * next survey. A failed listing is repeated at the next check, and the next survey reports an
+     * error that lasts. */
     if (state->erasures == 0 || add_key_holders(survey, &(struct sr_err){0}) != SR_OK) {
         return false;
     }
     for (size_t i = 0; i < survey->count; i++) {
-        const Strongroom__SupersededBackups *known =
-            sr_backup_superseded(catalog, task->config->name, survey->clusters[i].entry.cluster_id);
+        const Strongroom__SupersededBackups *known = sr_backup_superseded(
+            catalog, task->config->name, survey->clusters[i]->entry.cluster_id);
         if (known == NULL || !known->has_keys ||
             sr_backup_remainder(catalog, known) == SR_REMAINDER_NONE) {
             return true;
@@ -418,6 +490,8 @@ static void run_due(struct sr_survey_task *task, const Strongroom__BackupCatalog
                "target=%s reason=\"%s\"", task->config->name, err.text);
     }
     task->has_failed = status != SR_OK;
+    /* Erasures can be waiting for a failed survey, for the deletion of keys, or for a final report,
+     * so those cases do not wait for the hourly survey. */
     task->survey_ns = status != SR_OK || survey->must_retry || !task->inputs.are_others_silent
                           ? retry_ns
                           : now_ns + SURVEY_INTERVAL_MS * MS_NS;
@@ -436,10 +510,13 @@ static bool may_have_others(const struct sr_survey_task *task,
 void sr_survey_step(struct sr_survey_task *task)
 {
     const struct sr_backup_context *context = task->context;
+    /* Only a node that may make backups deletes anything: a voter with a leader, outside a
+     * rehearsal. */
     if (context->env.rank(context->env.arg) == SR_RANK_NONE) {
         return;
     }
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
+    /* The catalog marks a target as surveyed in its chain of full backups, so that must exist. */
     if (sr_backup_chain(catalog, task->config->name, SR_ARCHIVE_FULL) != NULL &&
         may_have_others(task, catalog)) {
         run_due(task, catalog);

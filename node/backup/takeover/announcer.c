@@ -1,8 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the steps of the announcer. All voters run them independently. The first that finds the
- * cluster's heartbeat unchanged for a quarter of the timeout stores the next, so heartbeats need no
- * command in the log, and continue whichever member fails.
+ * Keeps one backup target informed of this cluster, and this node of other clusters (decision
+ * 0200).
+ *
+ * A takeover (a restore, a recovery, or a promotion) creates a cluster of a higher generation, and
+ * a target is often all that it shares with the old one. So each step
+ *
+ *   1. reads the announcements of generations, and stops the node if a valid one is higher;
+ *   2. reads the heartbeats, which are small objects that show that a cluster is running;
+ *   3. stores this cluster's announcement if it is missing, and its next heartbeat.
+ *
+ * All nodes read, but only voters with a leader write, so heartbeats end when the quorum is lost.
+ * They work independently. The first that finds the cluster's heartbeat unchanged for a quarter of
+ * the timeout stores the next, so heartbeats need no command in the log, and continue whichever
+ * member fails.
  */
 #include "node/backup/takeover/announcer.h"
 
@@ -18,18 +29,26 @@
 #include "storage/state/backup/successor.h"
 #include "storage/state/cluster/cluster.h"
 
+/* Several steps fit in a timeout, so one that fails or is late does not make the cluster appear
+ * stopped. */
 #define STEPS_PER_TIMEOUT 6
-#define TICK_MS_MAX       500
+/* A check that a leader is waiting for begins at the next tick, so this limits that delay. */
+#define TICK_MS_MAX 500
 
-static pthread_mutex_t summary_mutex = PTHREAD_MUTEX_INITIALIZER; /* guards each summary */
+/* Guards the summaries of all announcers. It is static, so a summary can also be read from a closed
+ * announcer. It is never held during a request. */
+static pthread_mutex_t summary_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 int sr_announcer_open(struct sr_announcer *announcer, const struct sr_backup_context *context,
                       const struct sr_config_target *config, struct sr_err *err)
 {
-    struct sr_target_config backups = sr_config_target_of(context->config, config);
-    struct sr_target_config keys = sr_heartbeat_location(context->config, config);
+    struct sr_target_config keys = sr_heartbeat_location(config);
     *announcer = (struct sr_announcer){.context = context, .config = config};
-    SR_TRY(sr_target_open(&backups, &announcer->backups, err));
+    /* Announcements are stored with the backups, and can be locked like them. Old heartbeats must
+     * be deleted, so those are stored with the subject keys, where nothing is locked. Unlike the
+     * backup jobs' handles, these do not check for a takeover before each write. run_step begins
+     * with that check. */
+    SR_TRY(sr_target_open(&config->settings, &announcer->backups, err));
     return sr_target_open(&keys, &announcer->keys, err);
 }
 
@@ -47,6 +66,8 @@ void sr_announcer_close(struct sr_announcer *announcer)
     sr_policy_cache_close(&announcer->policy);
 }
 
+/* Returns after how long a cluster without a new heartbeat counts as stopped. A restore waits that
+ * long, so the time is limited, however long the claim timeout of backups is. */
 static uint64_t timeout_ms(const struct sr_announcer *announcer)
 {
     uint64_t claim_ms = announcer->context->config->claim_timeout_ms;
@@ -55,6 +76,8 @@ static uint64_t timeout_ms(const struct sr_announcer *announcer)
 
 uint64_t sr_announcer_tick_ms(const struct sr_announcer *announcer)
 {
+    /* A step begins only at a tick, so a tick as long as a step could almost double the
+     * interval. */
     uint64_t half_step_ms = timeout_ms(announcer) / STEPS_PER_TIMEOUT / 2;
     return half_step_ms < TICK_MS_MAX ? half_step_ms : TICK_MS_MAX;
 }
@@ -85,14 +108,18 @@ static void log_problem(struct sr_announcer *announcer, const char *message, con
 
 /* ---- Heartbeats ---- */
 
+/* Extends or restarts a silence. @seen changes with each heartbeat, and is 0 if there is none.
+ * Watching it change needs no comparison of two machines' clocks. */
 static void observe(struct sr_silence *silence, uint64_t seen, uint64_t elapsed_ms)
 {
     silence->elapsed_ms = seen == silence->seen ? silence->elapsed_ms + elapsed_ms : 0;
     silence->seen = seen;
 }
 
-/* A long time between two reads counts only in part, and a failed read starts over, because the
- * target may have been unavailable to the other clusters too. */
+/* Reads the heartbeats, and updates the summary. The subject keys of other clusters are deleted
+ * only once those are silent, so a silence must really have been observed. A long time between two
+ * reads counts only in part, and a failed read starts over, because the target may have been
+ * unavailable to the other clusters too. */
 static int read_heartbeats(struct sr_announcer *announcer, const Strongroom__Generation *own,
                            struct sr_heartbeats *ret, struct sr_err *err)
 {
@@ -107,10 +134,14 @@ static int read_heartbeats(struct sr_announcer *announcer, const Strongroom__Gen
         observe(&announcer->own, sr_heartbeats_of(ret, own->cluster_id), elapsed_ms);
         observe(&announcer->others, sr_heartbeats_except(ret, own->cluster_id), elapsed_ms);
     } else {
+        /* This cluster's own silence is kept. It only makes the next heartbeat due, and restarting
+         * it would delay that. */
         announcer->others.elapsed_ms = 0;
     }
     pthread_mutex_lock(&summary_mutex);
     announcer->summary.newest = status == SR_OK ? newest : announcer->summary.newest;
+    /* A writer keeps its last heartbeat until the next is stored. So if the listing has none of
+     * another cluster, there is no silence to wait for. */
     announcer->summary.are_others_silent =
         status == SR_OK &&
         (announcer->others.seen == 0 || announcer->others.elapsed_ms >= timeout_ms(announcer));
@@ -137,6 +168,9 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
                            Strongroom__Generation ignored, const struct sr_heartbeats *heartbeats,
                            struct sr_err *err)
 {
+    /* The first heartbeat does not wait, because a takeover cannot notice this cluster without one.
+     * For the others, a quarter of the timeout is more than one step, so not every voter writes in
+     * every step, and it leaves time for retries. */
     if (announcer->own.seen != 0 && announcer->own.elapsed_ms < timeout_ms(announcer) / 4) {
         return SR_OK;
     }
@@ -145,6 +179,8 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
     body.member_name = sr_unconst(announcer->context->member_name);
     body.time_ms = sr_clock_wall_ms();
     body.timeout_ms = (uint32_t)timeout_ms(announcer);
+    /* These fields inform a takeover that cannot reach this cluster: how far the backups are, which
+     * announcement has failed to stop it, and which keys it accepts for one. */
     body.backed_up_revision = backed_up_revision(announcer);
     body.ignored = ignored.number != 0 ? &ignored : NULL;
     sr_policy_cache_refresh(&announcer->policy, announcer->context->store);
@@ -156,7 +192,8 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
     body.takeover_keys = values;
     body.n_takeover_keys = keys.count;
     SR_TRY(sr_heartbeat_write(announcer->keys, own, heartbeats, body, &announcer->is_paused, err));
-    /* The next one is timed from now, not from when a step sees this one. */
+    /* The next one is timed from now, not from when a step sees this one. The value counts
+     * heartbeats, so the next read finds it higher by one. */
     announcer->own = (struct sr_silence){.seen = announcer->own.seen + 1};
     if (announcer->is_paused) {
         log_problem(announcer, "heartbeats are paused",
@@ -167,8 +204,9 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
 
 /* ---- The announcement ---- */
 
-/* The command of a restore or a recovery has announced it at each target that it could reach. This
- * covers the other targets, those that are added later, and all other kinds of clusters. */
+/* Stores the announcement of this cluster's generation. The command of a restore or a recovery has
+ * announced it at each target that it could reach. This covers the other targets, those that are
+ * added later, and all other kinds of clusters. */
 static int announce(struct sr_announcer *announcer, const Strongroom__Generation *own,
                     struct sr_err *err)
 {
@@ -192,8 +230,9 @@ static int announce(struct sr_announcer *announcer, const Strongroom__Generation
 
 /* ---- A step ---- */
 
-/* Nothing is written before the region of the target is known to be allowed. The backup jobs report
- * a failure. */
+/* Nothing is written before the region of the target is known to be allowed. The probes only read,
+ * and are repeated until both succeed. Their errors are dropped, because the backup jobs report a
+ * failing target. */
 static bool may_write(struct sr_announcer *announcer)
 {
     const struct sr_backup_env *env = &announcer->context->env;
@@ -214,6 +253,9 @@ static int run_step(struct sr_announcer *announcer, struct sr_err *err)
     struct sr_heartbeats heartbeats;
     struct sr_fence_result fence;
     SR_TRY(sr_fence_check(announcer->context, announcer->config, announcer->backups, &fence, err));
+    /* A leader waits for this after a start or a pause. The time is that of the start of the check,
+     * because a check that a pause has interrupted shows nothing about takeovers during the
+     * pause. */
     atomic_store(&announcer->checked_ms, began_ms);
     int status = read_heartbeats(announcer, &own, &heartbeats, err);
     if (!may_write(announcer)) {
@@ -223,6 +265,7 @@ static int run_step(struct sr_announcer *announcer, struct sr_err *err)
     if (!fence.is_announced) {
         SR_TRY(announce(announcer, &own, err));
     }
+    /* A heartbeat cannot be stored without the listing, which shows the old ones to delete. */
     SR_TRY(status);
     return write_heartbeat(announcer, &own, fence.ignored, &heartbeats, err);
 }
@@ -239,29 +282,37 @@ void sr_announcer_step(struct sr_announcer *announcer)
     struct sr_err err = {0};
     uint64_t now_ms = sr_clock_monotonic_ms();
     bool is_awaited = atomic_load(&announcer->checked_ms) < atomic_load(&announcer->wanted_ms);
-    if (is_rehearsal(context->store)) { /* no generation supersedes it, and it writes nothing */
+    /* A rehearsal is an exercise. No generation supersedes it, and it writes nothing. It counts as
+     * checked, or its leader would wait for that. */
+    if (is_rehearsal(context->store)) {
         atomic_store(&announcer->checked_ms, sr_clock_boot_ms());
         return;
     }
-    /* Until its first heartbeat, a takeover would not notice that this cluster serves. */
+    /* A step is due as soon as the node can write. Until its first heartbeat, a takeover would not
+     * notice that this cluster serves. */
     bool is_ready = context->env.rank(context->env.arg) != SR_RANK_NONE &&
                     sr_store_catalog_epoch(context->store) != 0 &&
                     sr_backup_is_current(context->store, context->cluster_id);
     announcer->due_ms = is_ready && !announcer->was_ready ? now_ms : announcer->due_ms;
     announcer->was_ready = is_ready;
+    /* Until a node has applied the promotion that created its cluster, its state describes the
+     * predecessor. It would find its own cluster's announcement to be higher. */
     if ((now_ms < announcer->due_ms && !is_awaited) ||
         !sr_backup_is_current(context->store, context->cluster_id)) {
         return;
     }
     announcer->due_ms = now_ms + timeout_ms(announcer) / STEPS_PER_TIMEOUT;
     int status = run_step(announcer, &err);
+    /* SR_CLOSED is not logged, because it only means that the announcer was canceled. */
     if (status == SR_EXISTS) {
         log_problem(announcer, "found a higher generation at the target", err.text);
     } else if (status != SR_OK && status != SR_CLOSED) {
         log_problem(announcer, "failed to read the announcements or store a heartbeat; retrying",
                     err.text);
     }
-    /* An idle cluster makes no backup that would fail, so this is all that shows an outage. */
+    /* An idle cluster has no backup due that would fail, so this must show an outage. It is
+     * reported only after about a timeout of consecutive failures, and only by a node that may
+     * write. */
     bool has_failed = status != SR_OK && context->env.rank(context->env.arg) != SR_RANK_NONE;
     announcer->failures = has_failed ? announcer->failures + 1 : 0;
     pthread_mutex_lock(&summary_mutex);

@@ -17,11 +17,11 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/erasure/erasure.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/index/build.h"
-#include "storage/state/policy/emergency.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/policy_change/emergency.h"
+#include "storage/state/subject/erasure.h"
 
 #define CHANGE_TIMEOUT_MS 5000
 /* How often the grace periods advance. An interruption extends them by up to this much more. */

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Determines the index that must be applied before a linearizable read is served (ReadIndex).
+ * Determines the index that must be applied before a linearizable read is served (ReadIndex; Raft
+ * thesis, section 6.4). Such a read must see every write that was acknowledged before it began. The
+ * local state is not enough even on the leader, which may have been deposed without knowing it. A
+ * leader lease would not be safe either, because an election can start before the election timeout
+ * (decision 0099). A read can also carry queries and renewals of clients' leases, which need the
+ * same proof of leadership (leases.c).
  *
  *   waiting ─► in flight: one round at a time ─► ready: until the index is applied here ─► done
  *
@@ -21,11 +26,14 @@
  * An index is valid for one term only. The floor may cover entries that no quorum has. A later
  * leader may replace them, and the log then does not reach that index until the next write. All
  * reads are therefore restarted when the term or leader changes.
+ *
+ * sr_core_guard_enabled is always true in a node. Tests disable a guard to show that it is needed.
  */
 #include "node/consensus/core/internal.h"
 #include "node/peer/frame.h"
 
-/* Delay after the presumed leader rejects a request. */
+/* Delay after the presumed leader rejects a request. An immediate retry would only be rejected by
+ * the same member. */
 #define RETRY_MS 20
 
 static struct sr_read *read_of(struct sr_msg *msg)
@@ -40,6 +48,7 @@ static void complete_read(struct sr_core *core, struct sr_read *read, enum sr_ap
 
 void sr_core_read(struct sr_core *core, struct sr_read *read)
 {
+    /* The node is about to stop. Failing the read now lets its client try another node. */
     if (core->failed || core->stepping_down) {
         complete_read(core, read, SR_API_STOPPED);
         return;
@@ -61,7 +70,8 @@ static void set_index(struct sr_core *core, uint64_t index, const Strongroom__Re
 {
     sr_check(core->reads.is_in_flight);
     struct sr_core_reads *reads = &core->reads;
-    /* Never use a lower index than an earlier round of this term, so that ready stays sorted. */
+    /* Never use a lower index than an earlier round of this term, so that ready stays sorted. A
+     * higher index is always safe, because the read then only sees newer data. */
     reads->ready_index = index > reads->ready_index ? index : reads->ready_index;
     for (struct sr_msg *msg = sr_core_list_pop(&reads->in_flight); msg != NULL;
          msg = sr_core_list_pop(&reads->in_flight)) {
@@ -74,10 +84,13 @@ static void set_index(struct sr_core *core, uint64_t index, const Strongroom__Re
         sr_core_list_push(&reads->ready, msg);
     }
     reads->is_in_flight = false;
+    /* The index may be applied already, and on an idle cluster no further entry would complete the
+     * reads. */
     sr_core_reads_applied(core);
 }
 
-/* Requeues the reads of a failed round. */
+/* Requeues the reads of a failed round. They go to the front, because they are older than the
+ * waiting ones, and a follower may not fit all reads into one round. */
 static void abort_round(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
@@ -97,7 +110,6 @@ static void send_reply(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 
-/* Rejects request @round of @peer. */
 static void reject_request(struct sr_core *core, struct sr_core_peer *peer, uint64_t round)
 {
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
@@ -106,8 +118,12 @@ static void reject_request(struct sr_core *core, struct sr_core_peer *peer, uint
     send_reply(core, peer, &reply);
 }
 
+/* floor is the last index at this node's election. It takes the place of the thesis's wait for the
+ * first commit of the term. */
 static uint64_t read_index(struct sr_core *core)
 {
+    /* sr_core_leadership_update must have set floor for this term. */
+    sr_check(core->state == RAFT_LEADER && core->observed_term == raft_current_term(&core->raft));
     /* A follower's commit index may be stale. */
     sr_check(sr_core_is_leader(core));
     uint64_t commit = raft_commit_index(&core->raft);
@@ -120,6 +136,8 @@ static void send_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t
     sr_check(peer->read_in_flight);
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
     reply.round = peer->read_round;
+    /* Buffer 0 has the leases to query, and buffer 1 those to renew. Resolving them replaces each
+     * ID with the time that is left, so the same buffers form the reply. */
     struct sr_buf *left = peer->leases_in_flight.ids;
     sr_core_lease_queries_resolve(core, &peer->leases_in_flight);
     if (left[0].size + left[1].size > 0) {
@@ -133,6 +151,8 @@ static void send_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t
     reply.n_queried = left[0].size / sizeof(uint64_t);
     reply.renewed = (uint64_t *)(void *)left[1].data;
     reply.n_renewed = left[1].size / sizeof(uint64_t);
+    /* The follower cannot apply the index until it learns of its commit, which should not wait for
+     * a heartbeat. */
     sr_core_commits_await(peer, index);
     send_reply(core, peer, &reply);
     peer->read_in_flight = false;
@@ -152,7 +172,6 @@ static void probe_voters(struct sr_core *core)
             sr_core_send(core, peer, &envelope, NULL, 0);
         }
     }
-    core->reads.sent_ms = core->now_ms;
 }
 
 static bool has_waiters(const struct sr_core *core)
@@ -170,6 +189,7 @@ static void take_request(struct sr_core_peer *peer)
     peer->read_in_flight = peer->read_waiting;
     peer->read_round = peer->read_round_waiting;
     if (peer->read_waiting) {
+        /* Swap, so that each buffer keeps one owner, and is reused. */
         struct sr_core_lease_queries before = peer->leases_in_flight;
         peer->leases_in_flight = peer->leases_waiting;
         peer->leases_waiting = before;
@@ -186,7 +206,6 @@ static void start_round(struct sr_core *core)
     reads->round++;
     reads->term = raft_current_term(&core->raft);
     reads->index = read_index(core);
-    reads->started_ms = core->now_ms;
     reads->in_flight = reads->waiting;
     reads->waiting = (struct sr_core_list){0};
     for (size_t i = 0; i < core->peer_count; i++) {
@@ -210,6 +229,7 @@ static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requeste
         }
         struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
         voters++;
+        /* This node has no peer for itself, and counts only if it is a voter. */
         confirmed += peer == NULL        ? conf->servers[i].id == core->options.self
                      : requester != NULL ? peer == requester
                                          : peer->term_confirmed;
@@ -217,7 +237,8 @@ static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requeste
     return confirmed > voters / 2 || !sr_core_guard_enabled(core, SR_GUARD_READ_ROUND);
 }
 
-/* Rejects the pending requests of all peers. */
+/* Rejects the pending requests of all peers. They then retry with the current leader, instead of
+ * waiting for a round that will not finish. */
 static void reject_peers(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
@@ -242,11 +263,15 @@ static void finish_round(struct sr_core *core)
         if (peer->read_in_flight) {
             send_index(core, peer, core->reads.index);
         }
+        /* The voters that have confirmed are a quorum, so the next round can save the other
+         * messages. */
         peer->skip_probe = !peer->term_confirmed;
     }
     set_index(core, core->reads.index, NULL);
 }
 
+/* Serves each follower whose request, by naming the current term, completes a quorum with this
+ * node. With three voters, that saves a round trip for a voter's reads. */
 static void respond_without_round(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
@@ -264,15 +289,21 @@ static void leader_step(struct sr_core *core)
 {
     sr_check(sr_core_is_leader(core));
     struct sr_core_reads *reads = &core->reads;
-    /* sr_core_leadership_update ran earlier in this iteration, so floor is of this term. */
+    /* A round of another term proves nothing about this one. This is only a safeguard:
+     * sr_core_reads_term_changed has normally aborted it earlier in this iteration. */
     if (reads->is_in_flight && reads->term != raft_current_term(&core->raft)) {
         abort_round(core);
         reject_peers(core);
     }
+    /* A suspended leader has not yet ruled out that another cluster has taken over, so its data may
+     * be stale. Lease queries wait briefly for the first commit of the term. Until then, a deposed
+     * leader could return and commit the expiry of a lease that this one has renewed. */
     if (core->is_suspended || sr_core_leases_delay_reads(core)) {
         return;
     }
     respond_without_round(core);
+    /* Reads that arrived during a round start the next at once. A sole voter is its own quorum, and
+     * finishes that round here too, since no reply would trigger another step. */
     for (;;) {
         if (reads->is_in_flight && !has_quorum(core, NULL)) {
             return;
@@ -300,11 +331,11 @@ static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
     message.renew = (int64_t *)(void *)ids[1].data;
     message.n_renew = ids[1].size / sizeof(int64_t);
     Strongroom__Envelope envelope = SR_ENVELOPE(READ_INDEX, read_index, &message);
-    core->reads.sent_ms = core->now_ms;
     return sr_core_send(core, leader, &envelope, NULL, 0);
 }
 
-/* Moves as many reads into the round as its limit on lease queries allows. */
+/* Moves as many reads into the round as fit. Their lease queries are limited, because they share
+ * one message. */
 static void collect_reads(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
@@ -332,7 +363,6 @@ static void follower_step(struct sr_core *core)
     }
     reads->is_in_flight = true;
     reads->round_leader = leader->id;
-    reads->started_ms = core->now_ms;
     sr_count(&core->metrics->read_rounds, 1);
 }
 
@@ -347,7 +377,8 @@ void sr_core_reads_step(struct sr_core *core)
 
 /* ---- messages from peers ---- */
 
-/* Queues a peer's ReadIndex request, replacing any earlier one that is still waiting. */
+/* Queues a peer's ReadIndex request, replacing any earlier one that is still waiting. A follower
+ * has one round at a time, so it has abandoned the earlier one. */
 void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *peer,
                                   const Strongroom__ReadIndex *message)
 {
@@ -369,9 +400,11 @@ void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
                                 const Strongroom__ReadIndexReply *reply)
 {
     struct sr_core_reads *reads = &core->reads;
+    /* A reply to an earlier round has an index from before these reads began. */
     if (!reads->is_in_flight || reads->round_leader != peer->id || reads->round != reply->round) {
         return;
     }
+    /* Lease results are copied by position, so a reply with too few of them cannot be used. */
     if (reply->rejected || !sr_core_leases_reply_is_complete(core, reply)) {
         abort_round(core);
         reads->retry_after_ms = core->now_ms + RETRY_MS;
@@ -380,12 +413,16 @@ void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
     set_index(core, reply->index, reply);
 }
 
-/* Responds immediately, in order with libraft's messages. The term is already durable. */
+/* Responds immediately, in order with libraft's messages. The term is already durable. A probe that
+ * names an entry is not for a read: its sender is polling the members about a log conflict
+ * (log_conflict.c). */
 void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
                                 const Strongroom__TermProbe *probe)
 {
     if (probe->entry == 0 && core->rollback.is_waiting) {
-        return; /* a rollback may have erased a later term */
+        /* This node has not ruled out a rollback of its disk, which may have erased a later term.
+         * It could then confirm a deposed leader. */
+        return;
     }
     Strongroom__TermProbeReply reply = STRONGROOM__TERM_PROBE_REPLY__INIT;
     reply.round = probe->round;
@@ -405,6 +442,7 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
         sr_core_conflict_handle_reply(core, peer, reply);
     } else if (reads->is_in_flight && reads->round_leader == 0 && reads->round == reply->round &&
                reads->term == reply->term) {
+        /* Only a reply to this round counts. An older one may predate a vote for another leader. */
         peer->term_confirmed = true;
     }
 }
@@ -418,6 +456,8 @@ void sr_core_reads_term_changed(struct sr_core *core)
     core->reads.retry_after_ms = 0;
 }
 
+/* The request or its reply may have been lost with the link. A read changes no data, so it can
+ * simply be requeued. */
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 {
     if (core->reads.is_in_flight && core->reads.round_leader == member) {
@@ -427,6 +467,9 @@ void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 
 /* ---- timeouts ---- */
 
+/* Fails the reads that have reached their deadline. The error shows the client whether this node
+ * lacked a leader. A round continues even if all its local reads expire, and each remaining read
+ * keeps its position among the lease results. */
 static void expire(struct sr_core *core, struct sr_core_list *list)
 {
     struct sr_core_list kept = {0};
@@ -460,6 +503,8 @@ void sr_core_reads_tick(struct sr_core *core)
     expire(core, &reads->ready);
 }
 
+/* Completes every pending read, because the core owns them, and their callers would otherwise get
+ * no result. */
 void sr_core_reads_close(struct sr_core *core)
 {
     struct sr_core_list *lists[] = {&core->reads.waiting, &core->reads.in_flight,

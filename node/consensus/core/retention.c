@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Holds the leader's log for a follower that is receiving a snapshot.
+ * Holds the leader's log for a follower that is receiving a snapshot, which is a copy of the entire
+ * state. The transfer takes long, and writes continue. If the leader released (deleted) its old
+ * entries as usual, the follower would need another snapshot as soon as it had installed the first,
+ * and might never catch up.
  *
  *   entry not in the log ─► SnapshotNeeded, sent every second ─► follower installs a snapshot
  *     the log is held from the local durable index                 │
@@ -10,7 +13,7 @@
  *
  * The follower fetches the snapshot from this node after the hold starts, so there is no gap
  * between the snapshot and the held log. The hold is limited because it uses disk space. It is
- * released when the term ends; the next leader determines for itself what a follower needs.
+ * ended when this node stops leading; the next leader determines for itself what a follower needs.
  */
 #include <inttypes.h>
 
@@ -18,11 +21,15 @@
 #include "node/consensus/core/internal.h"
 #include "node/peer/frame.h"
 
+/* The notification is repeated, because it can be lost, and the follower's transfer can fail. */
 #define NOTIFY_INTERVAL_MS 1000
 
+/* Returns the limit of a hold: a multiple of the normal retention, without overflow. The minimum
+ * lets a transfer finish even if that retention is small. */
 static uint64_t bytes_max(const struct sr_core *core)
 {
     uint64_t keep = core->options.log_retention_bytes;
+    /* Only the simulator sets this, so that it can reach the limit with a small log. */
     if (core->options.snapshot_hold_bytes != 0) {
         return core->options.snapshot_hold_bytes;
     }
@@ -45,8 +52,10 @@ static void send_snapshot_needed(struct sr_core *core, struct sr_core_peer *peer
 void sr_core_retention_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs)
 {
     struct sr_core_retention *retention = &peer->retention;
+    /* An existing hold keeps its index, which a running transfer may need, and its start time. */
     if (retention->index == 0) {
         uint64_t durable = core->env.durable_index(core->env.arg);
+        /* Any snapshot from now on includes the durable index. Index 0 would mean "no hold". */
         retention->index = durable == 0 ? 1 : durable;
         retention->since_ms = core->now_ms;
         sr_count(&core->metrics->followers_beyond_log, 1);
@@ -63,6 +72,9 @@ static void end_retention(struct sr_core_peer *peer)
     peer->retention = (struct sr_core_retention){0};
 }
 
+/* The size limit protects the leader's disk. The time limit ends the hold for a follower that never
+ * returns, even if few writes arrive. A hold also blocks the early removal of entries, on which the
+ * destruction of a key waits. */
 static void abort_if_over_limit(struct sr_core *core, struct sr_core_peer *peer)
 {
     uint64_t bytes = sr_log_samples_bytes_after(&core->samples, peer->retention.index);
@@ -76,20 +88,24 @@ static void abort_if_over_limit(struct sr_core *core, struct sr_core_peer *peer)
            "member=%016" PRIx64 " held_bytes=%" PRIu64 " held_ms=%" PRIu64, peer->id, bytes, ms);
     end_retention(peer);
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT) {
-        peer->catch_up.state = SR_CATCH_UP_WANTED; /* the fetch will fail and start a new hold */
+        /* A follower that still lacks the entries makes this fetch fail, which starts a new hold at
+         * a later index. */
+        peer->catch_up.state = SR_CATCH_UP_WANTED;
         peer->catch_up.next = peer->hint + 1;
     }
 }
 
-/* Whether libraft can continue after entry @match, for which it must know that entry's term. */
+/* Whether libraft can continue after entry @match, for which it must know that entry's term. A
+ * follower with an empty log needs entry 1 instead. */
 static bool is_in_memory(const struct sr_core *core, uint64_t match)
 {
     return sr_core_term_of(core, match == 0 ? 1 : match) != 0;
 }
 
-/* The follower ignores a notification for an entry that was in flight and has arrived. So if its
- * log reaches that entry, this tries to continue from its end. A conflict there leads to another
- * notification. */
+/* Repeats the notification. The follower ignores one for an entry that was in flight and has
+ * arrived, and the leader would then wait for a snapshot that is never fetched. So if the
+ * follower's last reported index (its hint) reaches that entry, this tries to continue from there.
+ * A conflict at that index leads to another notification. */
 static void repeat_notification(struct sr_core *core, struct sr_core_peer *peer)
 {
     send_snapshot_needed(core, peer);
@@ -102,13 +118,19 @@ static void repeat_notification(struct sr_core *core, struct sr_core_peer *peer)
 static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
 {
     raft_index match = 0;
-    if (raft_match_index(&core->raft, peer->id, &match) == 0 && is_in_memory(core, match)) {
+    /* The hold outlasts the transfer, because the follower then still needs the entries that were
+     * written during it. If the follower has lost entries that it acknowledged, its match index
+     * still includes them, and would end the hold before the transfer begins. */
+    if (peer->lost == 0 && raft_match_index(&core->raft, peer->id, &match) == 0 &&
+        is_in_memory(core, match)) {
         sr_log(SR_LOG_INFO, "consensus", "follower caught up after a snapshot",
                "member=%016" PRIx64 " index=%" PRIu64, peer->id, (uint64_t)match);
         sr_core_catch_up_stop(peer);
         end_retention(peer);
         return;
     }
+    /* In the other states, the leader is trying to continue from its log, and a notification could
+     * start a needless transfer. */
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT &&
         core->now_ms - peer->retention.notified_ms >= NOTIFY_INTERVAL_MS) {
         repeat_notification(core, peer);
@@ -130,7 +152,9 @@ void sr_core_retention_step(struct sr_core *core)
     }
 }
 
-/* Retains one extra entry, whose term is needed to send the next one. */
+/* Lowers @index, the last entry to release, so that all holds are respected. The entry at which a
+ * hold starts stays although the snapshot includes it, because its term is needed to send the next
+ * one. */
 uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
@@ -147,6 +171,10 @@ uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index)
 void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *peer,
                              const Strongroom__SnapshotNeeded *message)
 {
+    /* Installing a snapshot restarts the node, so only the current leader may cause that. An entry
+     * that is committed here has arrived in the meantime, and needs no snapshot. Merely having an
+     * entry at that index is not enough, because an uncommitted one may differ from the
+     * leader's. */
     if (message->term == raft_current_term(&core->raft) && core->leader == peer->id &&
         !sr_core_is_leader(core) && message->index > core->applies.seen) {
         core->env.snapshot_needed(core->env.arg, peer->id);

@@ -1,9 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Chooses the archives of a restore: the newest full backup within the bound, then consecutive
- * incremental ones up to the bound.
+ * Chooses the archives of a restore. A full backup has the state at one revision, and an
+ * incremental backup the changes between two. Each has a signed manifest, and only manifests are
+ * read here. The bound is the revision or the time at which the operator wants the restore to stop,
+ * if any.
  *
- *   list ──► full backups ──► choose one ──► incremental backups ──► steps
+ * 1. List the target, and choose the cluster.
+ * 2. Read the manifests of all full backups, and determine the signer from them.
+ * 3. Choose the newest full backup within the bound as the first step.
+ * 4. Read the incremental manifests after it, and add them as steps while they leave no gap.
+ * 5. Check that the steps reach the bound, or else the end of the backups.
+ *
+ * Every step is trusted. Any writer of the target can store a manifest, and a removed member still
+ * has a retired signing key. So a manifest counts only if the latest signer of a full backup or one
+ * of its successors has signed it, or if a later trusted manifest links to it by its digest
+ * (plan_signer.c). The operator can instead pin one signer by its fingerprint.
+ *
+ * Users, the policy, and the audit log change without a new revision. Several backups can therefore
+ * end at the same revision, and their Raft log index orders them.
  */
 #include "storage/backup/restore/plan.h"
 
@@ -16,6 +30,8 @@
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/signers.h"
 
+/* The end of the backup stands in for a missing commit time, because all of its changes precede
+ * that. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
@@ -30,6 +46,8 @@ static bool add_full(struct sr_planner *planner, struct sr_manifest *manifest)
     return true;
 }
 
+/* Explains why no full backup is left. If some were unreadable or skipped, that is the cause that
+ * the operator can fix, and "there is no backup" would mislead. */
 static int reject_all(const struct sr_planner *planner, struct sr_err *err)
 {
     const struct sr_err *cause =
@@ -41,6 +59,8 @@ static int reject_all(const struct sr_planner *planner, struct sr_err *err)
                       sr_target_title(planner->target), planner->plan->cluster_id);
 }
 
+/* Reads the manifests of all full backups, even those beyond the bound. Only the latest show which
+ * signing keys are retired, and their links make the older ones trusted. */
 static int open_full(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
@@ -51,19 +71,22 @@ static int open_full(struct sr_planner *planner, struct sr_err *err)
     if (plan->full_count == 0) {
         return reject_all(planner, err);
     }
+    /* This also sorts the list by revision, on which the choice of the first step relies. */
     return sr_plan_chain(planner, plan->full, plan->full_count, false, err);
 }
 
 /* ---- Incremental backups ---- */
 
-/* Whether no more archives are needed. With a time bound, the next one may still have changes from
- * the same millisecond. */
+/* Whether no more archives are needed. Reaching a time bound exactly is not enough, because the
+ * next archive may still have changes from the same millisecond. */
 static bool is_done(const struct sr_planner *planner)
 {
     return sr_plan_reaches_bound(planner) &&
            (planner->options->time_ms == 0 || planner->reached_ms > planner->options->time_ms);
 }
 
+/* Whether the bound may lie after @manifest. The two comparisons differ because a revision is
+ * complete within one archive, whereas the next archive may continue the same millisecond. */
 static bool should_read_more(const struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     const struct sr_restore_options *options = planner->options;
@@ -71,8 +94,10 @@ static bool should_read_more(const struct sr_planner *planner, const struct sr_m
            (options->time_ms == 0 || manifest->body->newest_change_ms <= options->time_ms);
 }
 
-/* Handles a @manifest by an unknown signer: skips it if the caller pinned a signer, or else
- * stops. */
+/* Handles a @manifest by an unknown signer, and returns whether to continue. If the caller has
+ * pinned a signer, the manifest is skipped. Otherwise nothing shows which of the two keys is the
+ * cluster's, so the plan fails. A visitor cannot return an error, so open_incrementals reports
+ * it. */
 static bool handle_unknown_signer(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     bool is_signer_pinned =
@@ -95,6 +120,8 @@ static bool add_incremental(struct sr_planner *planner, struct sr_manifest *mani
     if (sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_UNKNOWN) {
         return handle_unknown_signer(planner, manifest);
     }
+    /* This one lies entirely beyond the bound, so only its link to the previous manifest
+     * matters. */
     if (planner->is_linking && manifest->body->since_revision >= planner->needed_revision) {
         return sr_plan_add_link(planner, manifest);
     }
@@ -105,6 +132,7 @@ static bool add_incremental(struct sr_planner *planner, struct sr_manifest *mani
     if (!planner->is_linking) {
         planner->needed_revision = manifest->body->until_revision;
     }
+    /* The bound is reached. Reading continues only while nothing makes this manifest trusted. */
     planner->is_linking = !sr_plan_is_trusted(planner, manifest);
     return planner->is_linking;
 }
@@ -117,13 +145,15 @@ static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manif
                                                      body->index > sr_plan_last(plan)->body->index);
 }
 
-/* Open the incremental backups after the full one, up to the bound. */
+/* Opens the incremental backups after the full one, up to the bound. */
 static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
     size_t first = 0;
     plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
-    /* The audit log, users, and the policy change without revisions. */
+    /* Skip older backups by their names, without a download. Those that end at the full backup's
+     * own revision are read, because they may have later users, a later policy, or later audit
+     * entries. */
     while (first < planner->incremental_count &&
            planner->incrementals[first].revision < plan->revision) {
         first++;
@@ -135,13 +165,15 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
     if (planner->unknown_signer.status != SR_OK) {
         return sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
     }
+    /* Trust passes from newer manifests to older ones, so those beyond the bound come first. */
     sr_plan_resolve_links(planner);
     plan->incremental_count =
         sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
     return SR_OK;
 }
 
-/* Check the chain of the incremental backups after the full one. */
+/* Checks the links between the incremental manifests that add something to the full backup. Earlier
+ * ones are left out, because a gap among them does not affect this restore. */
 static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
     const struct sr_plan *plan = planner->plan;
@@ -153,9 +185,12 @@ static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
     if (count == 0) {
         return SR_OK;
     }
+    /* The check sorts its list, so it gets a copy. The plan's own order must stay for walk. */
     SR_AUTO_PTR(sr_free)
-    struct sr_manifest **list = sr_memdup(plan->incrementals + first,
-                                          count * sizeof(struct sr_manifest *)); /* it is sorted */
+    struct sr_manifest **list =
+        sr_memdup(plan->incrementals + first, count * sizeof(struct sr_manifest *));
+    /* If the target lists incremental backups up to the full one, the chain links to manifests that
+     * were left out on purpose. They must not be reported as deleted. */
     bool has_older = planner->incrementals[0].revision <= plan->revision;
     return sr_plan_chain(planner, list, count, has_older, err);
 }
@@ -164,8 +199,10 @@ static void add_step(struct sr_planner *planner, size_t at)
 {
     struct sr_plan *plan = planner->plan;
     uint64_t commit_ms = plan->incrementals[at]->body->newest_change_ms;
+    /* A backup without a revision of its own may have the commit time 0. */
     planner->reached_ms = commit_ms > planner->reached_ms ? commit_ms : planner->reached_ms;
     uint64_t audit_until = sr_plan_last(plan)->body->audit_until;
+    /* The audit log is a hash chain, and cannot continue after a gap. The records still can. */
     if (plan->incrementals[at]->body->audit_since > audit_until) {
         sr_plan_warn(plan,
                      "entries of the audit log after %" PRIu64
@@ -176,7 +213,9 @@ static void add_step(struct sr_planner *planner, size_t at)
     plan->revision = plan->incrementals[at]->body->until_revision;
 }
 
-/* Add incremental backups as long as they follow each other. */
+/* Adds incremental backups as long as they follow each other. Returns the gap at which the steps
+ * end although there are later backups, or zeros. A gap is no error yet, because that depends on
+ * the bound, and on whether a full backup follows it. */
 static struct sr_plan_gap walk(struct sr_planner *planner)
 {
     struct sr_plan *plan = planner->plan;
@@ -186,6 +225,8 @@ static struct sr_plan_gap walk(struct sr_planner *planner)
         if (!is_ahead(plan, candidate)) {
             continue;
         }
+        /* Backups can overlap, and are sorted by where they end. A later one may start early enough
+         * to close this gap, so the search continues. */
         if (candidate->body->since_revision > plan->revision) {
             if (gap.until == 0) {
                 gap = (struct sr_plan_gap){plan->revision, candidate->body->since_revision};
@@ -208,6 +249,8 @@ static int choose_steps(struct sr_planner *planner, struct sr_err *err)
     SR_TRY(open_incrementals(planner, err));
     SR_TRY(check_incrementals(planner, err));
     struct sr_plan_gap gap = walk(planner);
+    /* The bound selects only the records. The policy and the erasures must not go back in time, so
+     * a restore also needs the newest backup. */
     SR_TRY(sr_plan_find_newest(planner, err));
     return sr_plan_check(planner, gap, err);
 }
@@ -219,6 +262,8 @@ static int build_plan(struct sr_planner *planner, struct sr_err *err)
     for (size_t i = 0; i < plan->step_count; i++) {
         plan->bytes += plan->steps[i]->body->size;
     }
+    /* Even a success is checked, because a manifest that the target has denied may have made the
+     * plan end too early. */
     return sr_plan_explain_unreadable(planner, status, err);
 }
 
@@ -235,6 +280,7 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
     int status = build_plan(&planner, err);
     sr_buf_close(&planner.listed);
     sr_plan_signer_close(&planner);
+    /* Even a failed plan is returned, so that the caller can print its clusters and warnings. */
     *ret = planner.plan;
     return status;
 }
@@ -262,6 +308,7 @@ void sr_plan_free(struct sr_plan *plan)
     sr_manifest_free(plan->opened);
     sr_free(plan->full);
     sr_free(plan->incrementals);
+    /* The steps only borrow manifests from the two lists. */
     sr_free(plan->steps);
     sr_free(plan);
 }
@@ -276,24 +323,29 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan)
     return plan->step_count > 0 ? plan->steps[plan->step_count - 1] : NULL;
 }
 
+/* A manifest has the state hash only for the end of its archive, so a restore that stops earlier
+ * must not compare its own with it. */
 bool sr_plan_stops_within(const struct sr_plan *plan)
 {
     const struct sr_manifest *last = sr_plan_last(plan);
     bool adds_no_revision =
         plan->step_count > 1 &&
         plan->steps[plan->step_count - 2]->body->until_revision == last->body->until_revision;
+    /* Changes without a revision have no commit time. They are known to precede the bound only if
+     * the backup has started by then. */
     uint64_t last_ms = adds_no_revision ? last->body->started_ms : last->body->newest_change_ms;
     return (plan->until_revision != 0 && last->body->until_revision > plan->until_revision) ||
            (plan->until_ms != 0 && last_ms > plan->until_ms);
 }
 
-/* Only a full backup counts. A plan trusts all of its signer's own manifests, and that of the
- * newest full backup could be a retired key that a removed member still has. */
+/* Only the signers of full backups count. The newest full backup could be signed by a retired key
+ * that a removed member still has, and a plan trusts all of its signer's own manifests. So a
+ * genuine incremental backup by @key would not show that the rest of the plan is genuine. */
 bool sr_plan_descends_from(const struct sr_plan *plan, const uint8_t key[SR_SIGNING_BYTES])
 {
     for (size_t i = 0; i < plan->full_count; i++) {
         if (memcmp(plan->full[i]->public_key, key, SR_SIGNING_BYTES) == 0 ||
-            sr_signers_include(plan->full[i], key)) {
+            sr_signers_include(sr_signers_of(plan->full[i]), key)) {
             return true;
         }
     }
@@ -326,6 +378,8 @@ int sr_plan_check_archive_key(const struct sr_manifest *manifest,
     if (sr_plan_can_decrypt(manifest, key)) {
         return SR_OK;
     }
+    /* The error lists the IDs, so that the operator can find the right key. Opening the manifest
+     * has checked their lengths. */
     for (size_t k = 0; k < body->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
         char candidate[2 * SR_KEY_ID_BYTES + 1];
         id_text(body->recovery_key_ids[k].data, candidate);
@@ -336,6 +390,8 @@ int sr_plan_check_archive_key(const struct sr_manifest *manifest,
                       body->object, own, others[0] == '\0' ? " none" : others);
 }
 
+/* The manifests list the recovery keys, so a wrong key fails here, and not after a long
+ * download. */
 int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,
                       struct sr_err *err)
 {

@@ -1,24 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks that the chosen archives reach the requested state, and explains why if they do not.
+ * Checks that the archives which a restore has chosen, its steps, reach the requested state.
+ * Without this, a missing backup would give a valid but older state, and writes would be lost
+ * unnoticed.
+ *
+ * The bound is the revision or the time that the operator has requested, if any. A gap is a range
+ * of revisions that no incremental backup has, although later backups exist. With the option
+ * salvage, the caller accepts corruption, and a gap is only a warning, although a requested
+ * revision must still be reached. The checks are:
+ *
+ * 1. The target has the revision that the operator knows to be backed up.
+ * 2. No gap precedes the bound or, without one, the end of the backups.
+ * 3. The steps reach the bound.
  */
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/check.h"
 #include "base/rfc3339.h"
 #include "storage/backup/restore/plan_internal.h"
 
-/* How many manifests to read in search of the newest trusted one. */
+/* How many manifests to read in search of the newest trusted one. Any writer of the target can add
+ * untrusted ones, and each costs a download. If none of these is trusted, the newest manifest that
+ * the plan has already read counts as the end of the backups. */
 #define NEWEST_MAX ((size_t)64)
 
+/* A separate buffer for each time in a message. It lives until the end of the enclosing block. */
 #define TEXT                                                                                       \
     (char[SR_RFC3339_CHARS])                                                                       \
     {                                                                                              \
         0                                                                                          \
     }
 
-/* Opens the newest trusted incremental manifest, if the revision in its name is beyond
- * @revision. */
+/* Opens the newest trusted incremental manifest, if the revision in its name is beyond @revision.
+ * An untrusted one is skipped, because a writer of the target could otherwise supply the policy, or
+ * make a stale target look current. */
 static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_manifest **ret,
                        struct sr_err *err)
 {
@@ -35,6 +51,8 @@ static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_m
     return SR_OK;
 }
 
+/* Users and the policy change without a new revision, so the Raft log index decides between backups
+ * of the same revision. @b may be NULL. */
 static const struct sr_manifest *later_of(const struct sr_manifest *a, const struct sr_manifest *b)
 {
     if (b == NULL || b->body->until_revision < a->body->until_revision) {
@@ -44,19 +62,28 @@ static const struct sr_manifest *later_of(const struct sr_manifest *a, const str
                                                                                                 : a;
 }
 
+/* The bound selects only the records. Access must not go back in time, so a restore also needs the
+ * newest backup, for its policy and for the name of the subject keys that show all erasures. */
 int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
 {
+    sr_check(planner->plan->step_count > 0);
     struct sr_plan *plan = planner->plan;
     const struct sr_manifest *last = sr_plan_last(plan);
+    /* The plan may have read manifests that did not become steps, such as those after a gap. */
     if (plan->incremental_count > 0) {
         last = plan->incrementals[plan->incremental_count - 1];
     }
-    /* Users change without a new revision, and a plan with a bound has not read such backups. */
+    /* Users change without a new revision, and a plan with a bound has not read such backups.
+     * Subtracting 1 makes the search include those of the same revision. */
     bool has_bound = plan->until_revision != 0 || plan->until_ms != 0;
     int status = open_newest(planner, last->body->until_revision - has_bound, &plan->opened, err);
     last = later_of(last, plan->opened);
     plan->newest = later_of(last, plan->full[plan->full_count - 1]);
+    /* The error is returned only now, so plan->newest is set even in a failed plan, which the
+     * caller still receives. */
     SR_TRY(status);
+    /* So far, these fields describe the newest full backup. At the same revision, an incremental
+     * one can still name later subject keys, so equality counts. */
     if (last->body->until_revision >= plan->newest_revision) {
         plan->newest_revision = last->body->until_revision;
         plan->newest_ms = sr_plan_time(last);
@@ -69,12 +96,17 @@ int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
 bool sr_plan_reaches_bound(const struct sr_planner *planner)
 {
     const struct sr_restore_options *options = planner->options;
+    /* Without any bound, the result is always false, so the plan takes every backup. */
     if (options->time_ms == 0) {
         return options->revision != 0 && planner->plan->revision >= options->revision;
     }
     return planner->reached_ms >= options->time_ms;
 }
 
+/* A target whose newest backups were all deleted has no gap. Only a revision that the operator
+ * knows from elsewhere reveals that. It is compared with the end of the backups and not of the
+ * steps, so that an earlier bound does not make the target look stale. Salvage does not waive this
+ * check. */
 static int check_age(const struct sr_planner *planner, struct sr_err *err)
 {
     const struct sr_plan *plan = planner->plan;
@@ -88,8 +120,9 @@ static int check_age(const struct sr_planner *planner, struct sr_err *err)
                       plan->newest_revision, known);
 }
 
-/* Whether a full backup covers the gap. One is made when the missing changes can no longer be
- * backed up. */
+/* Whether a full backup follows the gap. The cluster makes one when the missing changes can no
+ * longer be backed up, for example after a compaction. Such a gap therefore need not be corruption,
+ * and the latest state does not depend on it. */
 static bool is_bridged(const struct sr_plan *plan, struct sr_plan_gap gap)
 {
     for (size_t i = 0; i < plan->full_count; i++) {
@@ -118,6 +151,9 @@ static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct 
     if (gap.until == 0 || sr_plan_reaches_bound(planner)) {
         return SR_OK;
     }
+    /* A gap before a full backup is an error only if the bound lies within it. Without a bound, the
+     * caller has selected an older full backup on purpose, and gets the warning below. Any other
+     * gap means that backups have been lost. */
     if (!options->salvage && bound && is_bridged(plan, gap)) {
         return reject_bound(plan, gap, err);
     }
@@ -151,6 +187,7 @@ static int check_bound(struct sr_planner *planner, struct sr_err *err)
     struct sr_plan *plan = planner->plan;
     const struct sr_manifest *last = sr_plan_last(plan);
     if (sr_plan_reaches_bound(planner)) {
+        /* The last archive may go further, but the restore stops within it. */
         plan->revision = options->revision != 0 ? options->revision : plan->revision;
         return SR_OK;
     }
@@ -160,6 +197,8 @@ static int check_bound(struct sr_planner *planner, struct sr_err *err)
             "revision %" PRId64 " is not available: the backups end at %" PRId64 " of %s",
             options->revision, plan->revision, sr_rfc3339_text(sr_plan_time(last), TEXT));
     }
+    /* Unlike a missing revision, this is no error: the cluster may have had no writes until
+     * then. */
     if (options->time_ms != 0) {
         sr_plan_warn(
             plan, "nothing was backed up between %s and %s: writes from that period are lost",
@@ -168,6 +207,10 @@ static int check_bound(struct sr_planner *planner, struct sr_err *err)
     return SR_OK;
 }
 
+/* The planner skips a manifest that the target does not return, such as one in cold storage,
+ * because it may not be needed. If it was needed, the plan would seem to have a gap, or would even
+ * succeed with an earlier state. Either result is replaced by the real cause, which the operator
+ * can fix. */
 int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, struct sr_err *err)
 {
     const struct sr_err *cause = &planner->unreadable;
@@ -175,16 +218,24 @@ int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, str
     bool reaches = plan->step_count > 0 && (sr_plan_reaches_bound(planner) ||
                                             planner->unreadable_revision <= plan->revision);
     bool is_missing = status == SR_CORRUPT || status == SR_NOT_FOUND || status == SR_OK;
+    /* The result stands if it has another cause, or if the steps get as far without that manifest.
+     * With salvage it stands too, so a caller that must not lose those writes has to check the
+     * plan's unreadable revisions itself. */
     if (cause->status == SR_OK || planner->options->salvage || !is_missing || reaches) {
         return status;
     }
+    /* The cause is shortened, so that the conclusion fits in the error's text. */
     return sr_err_set(err, cause->status, "%.400s: no other backup can replace it", cause->text);
 }
 
 int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
 {
+    sr_check(planner->plan->step_count > 0);
     const struct sr_restore_options *options = planner->options;
     SR_TRY(check_age(planner, err));
+    /* If no incremental backup follows the steps, only a later full backup shows that there were
+     * further writes. A time bound in between would otherwise pass with a warning. Without a bound,
+     * a later full backup exists only if the caller has selected an older one on purpose. */
     if (gap.until == 0 && (options->revision != 0 || options->time_ms != 0)) {
         gap = gap_to_next_full(planner->plan);
     }

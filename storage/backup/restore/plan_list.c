@@ -1,7 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists a target, whose object names give the cluster, kind, sequence, and revision. Also checks
- * that the manifests form chains.
+ * The first stage of planning a restore: lists the backups at a target, and chooses the cluster. It
+ * also checks, for later stages, that the manifests form chains, in which each has the digest of
+ * the previous one.
+ *
+ * An object's name gives its cluster, kind, sequence number, and revision, so the listing downloads
+ * nothing. The names are sorted once, after which each cluster has one contiguous range: its
+ * incremental backups, and then its full ones.
+ *
+ * Each takeover (a restore, a recovery, or a promotion) creates a cluster that uses the same
+ * target. Of several clusters, the default is the one that the target announces as current. But any
+ * writer of the target can forge names, announcements, and whole clusters. So this file also
+ * reports whether the chosen cluster's signing key is related to those of the others by key
+ * rotations, in which each key signs the next. If not, the command requires the operator's
+ * signature or consent (decision 0214).
  */
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -18,7 +30,9 @@
 #include "storage/backup/takeover/announcement.h"
 #include "storage/encryption/signed.h"
 
-/* One month with an incremental backup every five seconds has half a million. */
+/* Bounds the memory of a listing. One month with an incremental backup every five seconds has half
+ * a million. Beyond the limit the plan fails, because a partial listing could omit the newest
+ * backups unnoticed. */
 #define LISTED_MAX ((size_t)8 * 1000 * 1000)
 
 void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
@@ -51,15 +65,20 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
         return sr_err_set(err, SR_LIMIT, "%s: there are more than %zu manifests",
                           sr_target_title(planner->target), LISTED_MAX);
     }
+    /* A manifest is uploaded last, so an archive without one is not a complete backup. */
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
         sr_buf_append(&planner->listed, &parts, sizeof(parts));
     }
+    /* Earlier builds used this name. Their backups are reported as an old format, not as
+     * missing. */
     planner->has_old_names |= fnmatch("*/snapshots/*.srm", object->name, 0) == 0;
     return SR_OK;
 }
 
 /* Lists the full backups, and then blocks of incremental ones from the newest, until an entire
- * block precedes the requested full backup. */
+ * block precedes the requested full backup. A block is a range of sequence numbers with a common
+ * name prefix. This saves each routine restore test a listing of hundreds of thousands of
+ * objects. */
 static int list_recent(struct sr_planner *planner, struct sr_err *err)
 {
     const struct sr_restore_options *options = planner->options;
@@ -70,18 +89,25 @@ static int list_recent(struct sr_planner *planner, struct sr_err *err)
     SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
     const struct sr_object_parts *list = listed(planner, &count);
     for (size_t i = 0; i < count; i++) {
+        /* Several names can have this sequence number, and none is verified yet. The lowest
+         * revision lists enough for any of them. */
         if (list[i].sequence == options->sequence && list[i].revision < base) {
             base = list[i].revision;
         }
     }
     uint64_t last = options->last_incremental / SR_BLOCK_SEQUENCES;
-    uint64_t block = last + 2; /* the target may be ahead of the catalog */
+    /* The options come from the cluster's catalog of backups, and the target may be ahead of that.
+     * So the first block that is listed is last + 1. */
+    uint64_t block = last + 2;
     bool is_older = false;
     while (!is_older && block > options->oldest_incremental / SR_BLOCK_SEQUENCES) {
         size_t first = count;
         sr_object_block_prefix(options->cluster_id, --block, prefix);
         SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
         list = listed(planner, &count);
+        /* A failed upload uses up its sequence number, so an empty block shows nothing about the
+         * earlier ones. The catalog's last block and the one after it never end the search, so a
+         * stray name with a low revision there cannot cut the listing short. */
         is_older = block < last && count > first;
         for (size_t i = first; i < count; i++) {
             is_older &= list[i].revision < base;
@@ -90,8 +116,9 @@ static int list_recent(struct sr_planner *planner, struct sr_err *err)
     return SR_OK;
 }
 
-/* Sort by cluster and kind. Incremental backups come first, by revision; then full ones, by
- * sequence. */
+/* Sorts by cluster and kind. Incremental backups come first, by revision, which is the order in
+ * which they are applied. Full ones follow by sequence, which is the order of their signing keys.
+ * end_of and sr_plan_list rely on this layout. */
 static int by_cluster_and_kind(const void *a, const void *b)
 {
     const struct sr_object_parts *left = a;
@@ -111,6 +138,8 @@ static int by_cluster_and_kind(const void *a, const void *b)
     return (left->revision > right->revision) - (left->revision < right->revision);
 }
 
+/* Summarizes the sorted names by cluster. Clusters beyond the limit are left out, but --cluster can
+ * still select one, because only its names are then listed. */
 static void count_clusters(struct sr_planner *planner)
 {
     struct sr_plan *plan = planner->plan;
@@ -151,7 +180,9 @@ static struct sr_object_parts *end_of(const struct sr_planner *planner,
     return end;
 }
 
-/* Returns the manifest with a valid signature by any key, or NULL. */
+/* Returns the manifest with a valid signature by any key, or NULL. No signer has been chosen yet.
+ * Errors are dropped, so that a corrupt backup of another cluster cannot fail the plan. That is
+ * safe because the callers take NULL to mean that the clusters are not related. */
 static struct sr_manifest *read_manifest(const struct sr_planner *planner,
                                          const struct sr_object_parts *parts)
 {
@@ -184,7 +215,8 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
          i--) {
         SR_AUTO_PTR(sr_manifest_free)
         struct sr_manifest *manifest = read_manifest(planner, end - i);
-        is_earlier = manifest != NULL && sr_signers_include(newest, manifest->public_key);
+        is_earlier =
+            manifest != NULL && sr_signers_include(sr_signers_of(newest), manifest->public_key);
         if (is_earlier) {
             sr_fingerprint(manifest->public_key, ret_fingerprint);
         }
@@ -192,13 +224,15 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
     return is_earlier;
 }
 
-/* Notes the earlier signers if @last, which has a full backup, has succeeded all other clusters.
- * Only a promotion continues a key rotation chain under another cluster ID. */
+/* Adds warnings that name the earlier signers, if @last, which has a full backup, has succeeded all
+ * other clusters. The operator may have recorded only such an earlier fingerprint. Only a promotion
+ * continues a key rotation chain under another cluster ID. */
 static void note_predecessors(const struct sr_planner *planner, const struct sr_plan_cluster *last)
 {
     struct sr_plan *plan = planner->plan;
     char fingerprints[SR_PLAN_CLUSTERS_MAX][SR_FINGERPRINT_CHARS + 1];
     struct sr_manifest *newest = read_manifest(planner, end_of(planner, last) - 1);
+    /* A full list may omit clusters, so it cannot show that @last has succeeded all of them. */
     bool is_successor = newest != NULL && plan->cluster_count < SR_PLAN_CLUSTERS_MAX;
     for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
         is_successor = &plan->clusters[i] == last ||
@@ -217,7 +251,8 @@ static void note_predecessors(const struct sr_planner *planner, const struct sr_
 }
 
 /* Whether the signer of @own is, or succeeds, the signer of @other or one of its predecessors. The
- * latter holds if both clusters have rotated the key since a promotion. */
+ * latter holds if both clusters have rotated the key since a promotion. Only the chain of @own is
+ * verified, because that is the cluster which must prove that it has held the shared key. */
 static bool shares_key_chain(const struct sr_manifest *own, const struct sr_manifest *other)
 {
     const Strongroom__Manifest *body = other->body;
@@ -229,15 +264,18 @@ static bool shares_key_chain(const struct sr_manifest *own, const struct sr_mani
         }
         for (size_t k = 0; k < own->body->n_retired_keys; k++) {
             if (memcmp(own->body->retired_keys[k]->public_key.data, key, SR_SIGNING_BYTES) == 0) {
-                return sr_signers_include(own, key); /* anyone can list a key */
+                /* A forger can list any key as retired, so the signatures of the rotations are
+                 * verified. */
+                return sr_signers_include(sr_signers_of(own), key);
             }
         }
     }
     return false;
 }
 
-/* A writer of the target can add manifests and clusters, so all of them must be related to @last,
- * which has a full backup. */
+/* Whether any full backup of another cluster shares no key with @last, which has a full backup. One
+ * related backup is not enough, because the forger of @last can add that too. A manifest that
+ * cannot be read counts as unrelated. */
 static bool has_unrelated_cluster(const struct sr_planner *planner,
                                   const struct sr_plan_cluster *last)
 {
@@ -257,7 +295,9 @@ static bool has_unrelated_cluster(const struct sr_planner *planner,
     return plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
 }
 
-/* Returns the cluster of the current generation, if it has a full backup at the target. */
+/* Returns the cluster of the current generation, if it has a full backup at the target. Without one
+ * it cannot be restored. The operator must then choose, because any other cluster lacks its
+ * writes. */
 static const struct sr_plan_cluster *find_current(const struct sr_planner *planner)
 {
     const struct sr_plan *plan = planner->plan;
@@ -270,7 +310,9 @@ static const struct sr_plan_cluster *find_current(const struct sr_planner *plann
     return NULL;
 }
 
-/* Without the policy, no announcement can be verified. The operator checks the backup's signer. */
+/* Warns if the announcement of the current cluster affects the choice, or contradicts it. It cannot
+ * be verified here, because the keys for that are in the policy, inside the encrypted backups. The
+ * operator checks the backup's signer instead. */
 static void note_current(const struct sr_planner *planner)
 {
     struct sr_plan *plan = planner->plan;
@@ -305,7 +347,8 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     if (plan->cluster_count == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups", title);
     }
-    /* Revisions and signers do not show which cluster was used last: a promotion can be undone. */
+    /* Revisions and signers do not show which cluster was used last. A promotion that was undone
+     * has the highest revisions and the latest signer. */
     *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_current(planner);
     if (*ret == NULL) {
         return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
@@ -349,6 +392,8 @@ int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
 
 /* ---- The chain ---- */
 
+/* This is only a warning, because retention deletes old backups routinely. A later stage fails the
+ * plan if it needs the missing revisions. */
 void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
                           const struct sr_manifest_chain *chain)
 {
@@ -361,7 +406,6 @@ void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
     }
 }
 
-/* Sort by target, then by sequence. */
 static int by_target(const void *a, const void *b)
 {
     const Strongroom__Manifest *left = (*(struct sr_manifest *const *)a)->body;
@@ -388,6 +432,8 @@ int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_mani
     if (count > 0) {
         qsort(list, count, sizeof(*list), by_target);
     }
+    /* A target that was renamed in the policy has a separate chain, with its own sequence numbers,
+     * for each name. */
     for (size_t at = 0, size = 1; status == SR_OK && at < count; at += size, size = 1) {
         struct sr_manifest_chain chain = {0};
         while (at + size < count &&
@@ -400,6 +446,8 @@ int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_mani
             ret->missing_sequence = chain.missing_sequence;
         }
     }
+    /* The choice of the full backup relies on this order, even after an error that salvage
+     * ignores. */
     if (count > 0) {
         qsort(list, count, sizeof(*list), by_revision);
     }
@@ -409,9 +457,11 @@ int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_mani
 int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t count,
                   bool has_older, struct sr_err *err)
 {
+    sr_check(count > 0);
     struct sr_manifest_chain chain = {0};
     struct sr_err local = {0};
     int status = sr_plan_check_chains(list, count, &chain, &local);
+    /* With salvage, the caller accepts corruption. Each manifest is still trusted on its own. */
     if (status == SR_CORRUPT && planner->options->salvage) {
         sr_plan_warn(planner->plan, "%s: each manifest is used on its own", local.text);
         return SR_OK;
@@ -419,6 +469,7 @@ int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t 
     if (status != SR_OK) {
         return sr_err_set(err, status, "%s: %s", sr_target_title(planner->target), local.text);
     }
+    /* Manifests that were not opened, or were unreadable, would be reported as deleted. */
     if (!has_older && planner->unreadable.status == SR_OK) {
         sr_plan_warn_missing(planner->plan, (enum sr_archive_kind)list[0]->body->kind, &chain);
     }

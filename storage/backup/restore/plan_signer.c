@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which manifests are trusted (decision 0041).
+ * Decides which manifests a restore trusts (decision 0041). A manifest is the signed file that
+ * describes one backup. Any writer of the target can store one that is validly signed by some key,
+ * so the question is whether that key is the cluster's.
  *
  * One key signs for a cluster until it is rotated, as it is when a member that knows it is removed.
  * That member can still sign with the retired key, so a manifest signed with it is trusted only if
@@ -8,17 +10,23 @@
  *
  *   the signer ──► its manifests ──link──► older manifests, by any signer ──link──► ...
  *
- * The signer is the key that the caller pinned. Otherwise it is the last key of the rotation chain,
- * in which each key has signed the next. If some key is outside that chain, the operator must
- * choose.
+ * The signer is the key that the caller has pinned, which means named in the options. Otherwise it
+ * is the last key of the rotation chain that has signed a full backup. In that chain, each key has
+ * signed the next. If some key is outside that chain, the operator must choose.
  *
  * A manifest lists only the latest retired keys, and one administrator can cause any number of
- * rotations. So if that list is full, any other key counts as retired too: the digests decide
- * (decision 0214).
+ * rotations. So if that list is full, any other key counts as retired too: that grants it no trust,
+ * because its manifests still need a link (decision 0214).
+ *
+ * Old backups may be locked, so they cannot be signed again. A limit by time or by sequence number
+ * would not work either, because a forger chooses both. Links point from newer manifests to older
+ * ones, so lists are processed from the newest, and planner->referenced has the digests that are
+ * linked to but not yet seen.
  */
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/signers.h"
 
@@ -27,7 +35,8 @@ struct known_key {
     enum sr_plan_signer by;
 };
 
-/* An incremental manifest that is read only for its link. */
+/* An incremental manifest after the requested point of the restore. It is read only because its
+ * link may make an earlier one trusted, so only the digests are kept. */
 struct chain_link {
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     uint8_t previous[SR_MANIFEST_HASH_BYTES];
@@ -47,6 +56,7 @@ static bool is_signer_pinned(const struct sr_restore_options *options)
     return options->public_key != NULL || options->signed_by != NULL;
 }
 
+/* A node pins its cluster's key, and an operator the fingerprint that they have recorded. */
 static bool matches_pin(const struct sr_restore_options *options,
                         const uint8_t key[SR_SIGNING_BYTES])
 {
@@ -54,7 +64,8 @@ static bool matches_pin(const struct sr_restore_options *options,
            (options->signed_by == NULL || sr_fingerprint_matches(options->signed_by, key));
 }
 
-/* Whether the signer of @manifest may have more predecessors than it lists. */
+/* Whether the signer of @manifest may have more predecessors than it lists. Incremental manifests
+ * list fewer, because there are thousands of them a day. */
 static bool is_key_list_full(const struct sr_manifest *manifest)
 {
     return manifest->body->n_retired_keys >= (manifest->body->kind == SR_ARCHIVE_FULL
@@ -74,6 +85,8 @@ static const struct known_key *find_key(const struct sr_planner *planner,
     return NULL;
 }
 
+/* A key keeps its first classification. Otherwise accept_successor would make the retired keys
+ * trusted again, and check_key_chain would retire the signer. */
 static void add_key(struct sr_planner *planner, const uint8_t key[SR_SIGNING_BYTES],
                     enum sr_plan_signer by)
 {
@@ -107,13 +120,14 @@ static const struct sr_manifest *find_pinned(const struct sr_restore_options *op
     return count > 0 ? list[count - 1] : NULL;
 }
 
-/* The newest manifest by the last key of the rotation chain. */
+/* Returns the newest manifest by the last key of the rotation chain. The highest sequence number
+ * would not do, because a removed member can store one with its retired key. */
 static const struct sr_manifest *find_last(struct sr_manifest *const *list, size_t count)
 {
     const struct sr_manifest *last = list[0];
     for (size_t i = 1; i < count; i++) {
         if (is_same(list[i]->public_key, last->public_key) ||
-            sr_signers_include(list[i], last->public_key)) {
+            sr_signers_include(sr_signers_of(list[i]), last->public_key)) {
             last = list[i];
         }
     }
@@ -134,7 +148,9 @@ static int reject_two_signers(const struct sr_manifest *candidate,
 }
 
 /* Checks that all other signers precede @signer in its rotation chain. A manifest lists only
- * the latest keys, so the chain may continue in older manifests. */
+ * the latest keys, so the chain may continue in older manifests. Each key is therefore compared
+ * with the next newer manifest. It is also compared with @signer, because a removed member can
+ * store a manifest with an old key between two later ones. */
 static int check_key_chain(struct sr_planner *planner, const struct sr_manifest *signer,
                            struct sr_manifest *const *list, size_t count, struct sr_err *err)
 {
@@ -142,8 +158,8 @@ static int check_key_chain(struct sr_planner *planner, const struct sr_manifest 
     for (size_t i = count; i-- > 0;) {
         if (!is_same(list[i]->public_key, good->public_key) &&
             !is_same(list[i]->public_key, signer->public_key) &&
-            !sr_signers_include(good, list[i]->public_key) &&
-            !sr_signers_include(signer, list[i]->public_key)) {
+            !sr_signers_include(sr_signers_of(good), list[i]->public_key) &&
+            !sr_signers_include(sr_signers_of(signer), list[i]->public_key)) {
             return reject_two_signers(list[i], signer->public_key, err);
         }
         good = list[i];
@@ -166,18 +182,27 @@ int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const 
     add_key_chain(planner, signer, SR_PLAN_SIGNER_RETIRED);
     planner->has_unlisted_keys = is_key_list_full(signer);
     sr_fingerprint(signer->public_key, planner->plan->fingerprint);
+    /* A pinned key settles the question, so a forged manifest is only skipped, and cannot block the
+     * restore. */
     return is_signer_pinned(options) ? SR_OK : check_key_chain(planner, signer, list, count, err);
 }
 
 /* Accepts a key that has signed incremental backups but no stored full one, if the last key of the
- * chain has signed it. A pinned signer does not extend to its successors. */
+ * chain has signed it. A cluster that is lost just after a rotation would otherwise lose those
+ * writes. A pinned signer does not extend to its successors, because a removed member that has the
+ * pinned key can sign a successor of its own. */
 static bool accept_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
+    /* Without any known key, no signer was chosen, and last_key is not set. */
     if (planner->keys.size == 0 || is_signer_pinned(planner->options) ||
-        !sr_signers_include(manifest, planner->last_key)) {
+        !sr_signers_include(sr_signers_of(manifest), planner->last_key)) {
         return false;
     }
+    /* The earlier signer stays trusted, and the keys between the two become so. Only a full backup
+     * lists the digests of the older full ones, so retiring that signer now would leave no backup
+     * to start from. A removed member can therefore forge backups until the first full one with the
+     * new key, which the cluster starts right after the rotation. */
     add_key_chain(planner, manifest, SR_PLAN_SIGNER_TRUSTED);
     sr_fingerprint(manifest->public_key, by);
     sr_plan_warn(planner->plan,
@@ -233,7 +258,7 @@ static void warn_of_successor(struct sr_planner *planner, const struct sr_manife
 {
     char by[SR_FINGERPRINT_CHARS + 1];
     if (planner->has_successor || planner->keys.size == 0 ||
-        !sr_signers_include(manifest, planner->last_key)) {
+        !sr_signers_include(sr_signers_of(manifest), planner->last_key)) {
         return;
     }
     planner->has_successor = true;
@@ -245,8 +270,9 @@ static void warn_of_successor(struct sr_planner *planner, const struct sr_manife
                  by);
 }
 
-/* A signer whose list of keys is full may succeed the plan's without showing it. Otherwise enough
- * rotations would hide the later changes of access. */
+/* Records a skipped signer that may be the cluster's later one, so that the command can list its
+ * backups as a loss. A signer whose list of keys is full may succeed the plan's without showing it.
+ * Otherwise enough rotations would hide the later changes of access. */
 static void note_skipped_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     if (planner->plan->skipped_successor[0] == '\0' &&
@@ -260,10 +286,13 @@ void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     struct sr_err cause = {0};
     (void)explain_skip(planner, manifest, &cause);
+    /* There can be thousands, which would displace all other warnings. */
     if (planner->foreign.status == SR_OK) {
         planner->foreign = cause;
         sr_plan_warn(planner->plan, "skipped, with all others like it: %s", cause.text);
     }
+    /* These two run for every manifest, because a forged one may precede the successor's. The first
+     * sets has_successor, which the second reads. */
     warn_of_successor(planner, manifest);
     note_skipped_successor(planner, manifest);
     planner->plan->foreign++;
@@ -305,7 +334,8 @@ static void add_reference(struct sr_planner *planner, const uint8_t *sha256)
 }
 
 /* Backups under another name of the target have their own sequences, and may be anywhere in the
- * list. So references to them are added before any manifest is validated. */
+ * list. So references to them are added before any manifest is validated. No link has been followed
+ * by then, so only a trusted signature qualifies a manifest for this. */
 static void reference_renamed(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
@@ -316,6 +346,9 @@ static void reference_renamed(struct sr_planner *planner, const struct sr_manife
     }
 }
 
+/* Records the links of a trusted manifest: to its predecessor and, for a full backup, to the older
+ * full backups that retention keeps and to the last incremental one. The predecessor alone would
+ * not do, because that chain breaks where retention has deleted a backup. */
 static void reference_all(struct sr_planner *planner, const Strongroom__Manifest *body)
 {
     if (body->previous != NULL) {
@@ -329,8 +362,9 @@ static void reference_all(struct sr_planner *planner, const Strongroom__Manifest
     }
 }
 
-/* Removes a reference, and returns whether it existed. It cannot be added again, because newer
- * manifests are processed first. */
+/* Removes a reference, and returns whether it existed. That keeps the sorted set small along a
+ * chain of many thousand manifests. It cannot be added again, because newer manifests are processed
+ * first. */
 static bool remove_reference(struct sr_planner *planner,
                              const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
@@ -354,6 +388,7 @@ bool sr_plan_is_trusted(struct sr_planner *planner, const struct sr_manifest *ma
 
 size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **list, size_t count)
 {
+    sr_check(planner->links.size == 0); /* sr_plan_resolve_links has applied them */
     SR_AUTO_PTR(sr_free) bool *trusted = sr_calloc(count + 1, sizeof(*trusted));
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
@@ -362,6 +397,8 @@ size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **l
     for (size_t i = count; i-- > 0;) {
         bool is_referenced = remove_reference(planner, list[i]->sha256);
         trusted[i] = is_referenced || sr_plan_signer(planner, list[i]) == SR_PLAN_SIGNER_TRUSTED;
+        /* Without a rotation, the signer has signed every genuine manifest, so no link is
+         * needed. */
         if (trusted[i] && planner->has_retired) {
             reference_all(planner, list[i]->body);
         }
@@ -389,9 +426,12 @@ bool sr_plan_add_link(struct sr_planner *planner, struct sr_manifest *manifest)
     }
     sr_buf_append(&planner->links, &chain_link, sizeof(chain_link));
     sr_manifest_free(manifest);
+    /* A trusted manifest vouches for the chain before it, so the caller can stop reading. */
     return !chain_link.is_trusted;
 }
 
+/* Passes trust backward along the recorded links. The link of an untrusted manifest is ignored, or
+ * one forgery could vouch for another. */
 void sr_plan_resolve_links(struct sr_planner *planner)
 {
     const struct chain_link *list = (const struct chain_link *)(const void *)planner->links.data;

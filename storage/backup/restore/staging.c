@@ -1,12 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds a state from backups. A snapshot writer stores the full backup, and incremental ones
- * continue in the memtable of its store. The applied index stays 0 until finish, so the remains of
- * a failure are never mistaken for a state.
+ * Builds the first state of a new cluster from the archives of backups.
  *
- * During finish, a pin keeps the versions that the new compact revision supersedes, so that
- * everything that was written can be read back and compared. The node that installs the directory
- * compacts it.
+ * 1. A full backup has the format of a snapshot, so a snapshot writer stores it.
+ * 2. Incremental backups continue in the memtable of that writer's store, up to the bound: the
+ *    requested revision or time, if any (staging_incremental.c).
+ * 3. Finish stores the final header, and reads everything back from disk (staging_verify.c).
+ * 4. It then adds what the archives lack: later control rows, subject keys, and index entries. This
+ *    comes last because it changes records, which then no longer match the archives.
+ *
+ * A control row is a fact about access, such as a user, a legal hold, or an erasure. Records can go
+ * back in time, but those facts must not. A subject is a person whose records have their own key,
+ * which an erasure destroys.
+ *
+ * The applied index stays 0 until step 3, so a directory with only some archives is not mistaken
+ * for a state. After a later failure it looks like one, and the caller must delete it. After
+ * SR_NO_SPACE, sr_staged_put can be repeated, and so can sr_staged_finish until its final flush has
+ * succeeded. sr_staged_put_all cannot, because it would begin its archive a second time.
+ *
+ * During the final flush, a pin keeps the versions that the new compact revision supersedes, so
+ * that everything that was written can be read back and compared. The node that installs the
+ * directory compacts it.
  */
 #include "storage/backup/restore/staging.h"
 
@@ -22,14 +36,14 @@
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
 #include "storage/state/auth/users.h"
-#include "storage/state/control/from_keys.h"
 #include "storage/state/index/build.h"
-#include "storage/state/policy/dictionaries.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/retention_edit.h"
+#include "storage/state/takeover/from_keys.h"
+#include "storage/state/values/dictionaries.h"
 
-/* Entries of a transaction. The index buffer holds as many headers while it fills, and as many
- * while it flushes. Fewer than on a node, to save memory. */
+/* The entries of one database transaction, and those of the index buffer, which holds that many
+ * while it fills and again while it flushes. Both are lower than on a node, to save memory. */
 #define STAGED_ENTRIES_MAX      20000
 #define STAGED_INDEX_BUFFER_MAX 40000
 
@@ -63,6 +77,8 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
         .membership = {staged->membership.data, staged->membership.size}};
     staged->hash = sr_statehash_new();
     sr_staged_sums_begin(staged);
+    /* An interrupted restore builds the state again, so syncs before the end would only cost time.
+     * The verification syncs the database before it reads it back. */
     staged->options.writer.defers_sync = true;
     if (staged->options.writer.staged_entries_max == 0) {
         staged->options.writer.staged_entries_max = STAGED_ENTRIES_MAX;
@@ -102,6 +118,8 @@ void sr_staged_close(struct sr_staged *staged)
     sr_free(staged);
 }
 
+/* A time bound is known to be reached only when a later version appears, which sets stopped. A
+ * revision bound can also be the last revision of an archive, where no version follows. */
 bool sr_staged_is_complete(const struct sr_staged *staged)
 {
     int64_t bound = staged->options.until_revision;
@@ -131,15 +149,19 @@ static int check_continuity(const struct sr_staged *staged, const struct sr_arch
                           full ? "a full backup is already staged"
                                : "an incremental backup needs a full one before it");
     }
+    /* A full backup can be restored only as a whole. */
     if (full && bound > 0 && header->revision > bound) {
         return sr_err_set(err, SR_REJECTED,
                           "it has revision %lld, but only %lld is requested: use an earlier one",
                           (long long)header->revision, (long long)bound);
     }
+    /* The new cluster continues at a higher revision (sr_first_revision), which must not
+     * overflow. */
     if (header->revision >= INT64_MAX / 2) {
         return sr_err_set(err, SR_REJECTED, "revision %lld is too large",
                           (long long)header->revision);
     }
+    /* An overlap is allowed, because versions that are already staged are skipped. */
     if (!full && header->since > reached) {
         return sr_err_set(err, SR_REJECTED,
                           "it starts after revision %lld, but only %lld is staged: the changes in "
@@ -165,6 +187,9 @@ static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *ch
 {
     SR_TRY(sr_snapshot_writer_put_hashed(staged->writer, chunk, err));
 
+    /* The first byte is the chunk's kind. Versions enter the sum that the read-back must match.
+     * Holds are noted because later archives overwrite their rows, and finish needs the earlier
+     * ones. */
     if (chunk->data.data[0] == SR_SNAPSHOT_VERSIONS) {
         SR_TRY(sr_staged_sum(staged, chunk->data.data + 1, chunk->data.size - 1, err));
     } else if (chunk->data.data[0] == SR_SNAPSHOT_CONTROL) {
@@ -175,10 +200,12 @@ static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *ch
 }
 
 /* Put a chunk. It must be the next one of the archive. @is_hashed: an archive reader has computed
- * its running hash. */
+ * its running hash. That saves hashing it twice. An import from etcd builds its chunks without a
+ * reader. */
 static int check_and_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                          bool is_hashed, struct sr_err *err)
 {
+    /* The check advances in a copy, so that the same chunk is accepted again after SR_NO_SPACE. */
     struct sr_archive_check check = staged->check;
 
     if (chunk->number != check.info.chunks) {
@@ -206,6 +233,8 @@ static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *c
         return sr_err_set(err, SR_CLOSED, "stage an archive: none was started, or it has failed");
     }
     status = check_and_put(staged, chunk, is_hashed, err);
+    /* A full disk fails only a flush, which the next attempt repeats. After another error, part of
+     * a bad chunk may be stored, and nothing can undo that. */
     if (status == SR_OK || status == SR_NO_SPACE) {
         return status;
     }
@@ -265,13 +294,17 @@ int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader
                       struct sr_err *err)
 {
     SR_TRY(sr_staged_begin(staged, sr_archive_reader_header(reader), err));
+    /* For a long archive, a second thread reads and decrypts while this one stores. */
     SR_TRY(sr_pipeline_run(&(struct sr_pipeline){read_chunk, reader, put_read_chunk, staged}, err));
     return sr_staged_end(staged, err);
 }
 
 /* ---- Finish ---- */
 
-/* A restore can enable authentication, so its entry states the previous setting (decision 0132). */
+/* The users and roles can come from a later backup than the end of the audit log, and so enable
+ * authentication without an audit entry. So the restore's entry states the setting at the end of
+ * the restored audit log. A report would otherwise omit the time without authentication (decision
+ * 0132). */
 static void describe_authentication(struct sr_staged *staged)
 {
     struct sr_audit_origin *origin = &staged->options.origin;
@@ -287,8 +320,10 @@ static void describe_authentication(struct sr_staged *staged)
     }
 }
 
-/* A restore that stops within an archive has the later policy and holds. This makes them cover the
- * history of the restored point, and leaves the result in staged->policy. It can be repeated. */
+/* A restore that stops within an archive has the later policy and holds, which may retain history
+ * only from a later revision. A compaction could then remove versions that the restored point
+ * retained. This extends them to that history, and leaves the result in staged->policy. It can be
+ * repeated. */
 static int extend_retention(struct sr_staged *staged, struct sr_err *err)
 {
     if (staged->control_index <= staged->state.applied_index || staged->later_policy.size == 0) {
@@ -305,6 +340,7 @@ static int extend_retention(struct sr_staged *staged, struct sr_err *err)
                                 staged->state.compact_revision, &staged->policy, err);
 }
 
+/* Starts with the header of the full backup, and replaces what incremental backups have changed. */
 static void build_final_header(struct sr_staged *staged, struct sr_snapshot_header *ret)
 {
     *ret = staged->writer->point;
@@ -315,6 +351,7 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     if (staged->users.size > 0) {
         ret->system_records[SR_SYSTEM_USERS].packed = sr_buf_bytes(&staged->users);
     }
+    /* An older set could lack the dictionary that a restored value was compressed with. */
     if (sr_dictionary_state_is_newer(sr_buf_bytes(&staged->dictionaries),
                                      ret->system_records[SR_SYSTEM_DICTIONARIES].packed)) {
         ret->system_records[SR_SYSTEM_DICTIONARIES].packed = sr_buf_bytes(&staged->dictionaries);
@@ -322,22 +359,33 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     if (staged->policy.size > 0) {
         ret->system_records[SR_SYSTEM_POLICY].packed = sr_buf_bytes(&staged->policy);
     }
+    /* Incremental backups add their leases directly to the store, so the full backup's counts are
+     * outdated. */
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);
+    /* Clients may have seen later revisions than the backups have, and use them as fencing tokens.
+     * So the new cluster continues at a revision that is derived from the time (decision 0147). */
     if (staged->options.skips_revisions) {
         ret->state.revision = sr_first_revision(&staged->state.timeline, staged->state.revision,
                                                 staged->options.origin.time_ms);
     }
+    /* An import from etcd passes on the compaction of its snapshot this way. */
     if (staged->options.compact_revision > ret->state.compact_revision) {
         ret->state.compact_revision = staged->options.compact_revision;
     }
+    /* A client that watches from an earlier revision then gets an error, and discards its cache. */
     if (staged->options.mark_compacted) {
         ret->state.compact_revision = ret->state.revision;
     } else if (staged->options.skips_revisions) {
+        /* A read at a skipped revision must fail as compacted, because this cluster does not know
+         * what a client saw there. Recording the gap does that, and keeps the restored history
+         * readable. */
         sr_timeline_add_gap(&ret->state.timeline,
                             (struct sr_gap){staged->state.revision, ret->state.revision},
                             &ret->state.compact_revision);
     }
+    /* Replace the old cluster's ID, members, and Raft configuration, so that the new node does not
+     * wait for the old voters. */
     sr_snapshot_new_cluster_header(&staged->new_cluster, staged->options.writer.cluster_id, ret);
 }
 
@@ -348,6 +396,8 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
     SR_TRY(sr_snapshot_writer_flush(writer, false, err)); /* finish a flush that ran out of
                                                            * space */
 
+    /* The full backup has the history that its own holds retained. The writer compares those with
+     * the latest holds, so that the history of any that were released since is compacted. */
     SR_AUTO_PTR(sr_hold_set_unref) struct sr_hold_set *full_holds = NULL;
     SR_TRY(sr_hold_set_of_rows((struct sr_bytes){staged->hold_rows.data, staged->full_holds_end},
                                &full_holds, err));
@@ -361,6 +411,8 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
     }
     SR_TRY(sr_snapshot_writer_set_state(writer, &header, full_holds, err));
     SR_TRY(sr_snapshot_writer_flush(writer, true, err));
+    /* The verification expects one entry for each version in the database's index, so none may
+     * remain in the buffer. */
     return sr_store_drain_index_buffer(writer->store, err);
 }
 
@@ -388,12 +440,16 @@ static int check_leases(struct sr_store *store, struct sr_err *err)
 static int finish_state(struct sr_staged *staged, struct sr_err *err)
 {
     SR_TRY(flush_final_state(staged, err));
+    /* The verification closes and reopens the store, so the pin must end first. It flushes nothing,
+     * and so compacts nothing. */
     sr_pin_end(staged->writer->store, &staged->pin);
     staged->pinned = false;
     return sr_snapshot_writer_verify(staged->writer, staged->versions, sr_staged_verify, staged,
                                      err);
 }
 
+/* The revision and the hash are those before update_state, because the caller compares them with a
+ * manifest. Only final_revision includes the skipped revisions and the deletions. */
 static void fill_result(const struct sr_staged *staged, struct sr_staged_result *ret)
 {
     const struct sr_state *state = &staged->state;
@@ -419,6 +475,8 @@ static int complete_state(struct sr_staged *staged, struct sr_err *err)
     return finish_state(staged, err);
 }
 
+/* Building the indexes scans the records, so it calls this before each step to be canceled or
+ * throttled. */
 static bool may_proceed(void *arg, size_t bytes)
 {
     const struct sr_staged_options *options = arg;
@@ -427,7 +485,8 @@ static bool may_proceed(void *arg, size_t bytes)
             options->writer.throttle(options->writer.arg, bytes));
 }
 
-/* Adds what the archives lack to the verified state. Importing the subjects reopens the store. */
+/* Adds what the archives lack to the verified state. Importing the subjects may reopen the store,
+ * so writer->store is read again for each step. */
 static int update_state(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_snapshot_writer *writer = staged->writer;
@@ -435,31 +494,47 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
     SR_TRY(sr_control_install_open(writer->store, options->control_rows, &options->origin, &install,
                                    err));
+    /* Keys that are older than the archives would revive the subjects that were erased in
+     * between. */
     if (options->stale_keys.cluster_id != 0) {
         SR_TRY(
             sr_control_install_select_after_keys(install, writer->store, options->stale_keys, err));
     }
+    /* The restore has stopped within an archive. It has the rows of that archive's later purges,
+     * but still has the versions that they removed, so they must be repeated. */
     if (staged->control_index > staged->state.applied_index) {
         SR_TRY(
             sr_control_install_select_purges(install, writer->store, staged->state.revision, err));
     }
+    /* The order matters. The import of the subjects deletes erased records, for which it needs the
+     * latest holds and retention. The remaining rows in turn need the subject keys. */
     SR_TRY(sr_control_install_rules(install, writer->store, err));
+    /* The restored policy may name only administrators whose keys are lost, or targets that no
+     * longer exist. The new cluster then takes its initial policy. */
     if (options->drops_policy) {
         SR_TRY(sr_policy_state_drop_settings(writer->store, err));
         SR_TRY(sr_store_flush_offline(writer->store, err));
     }
     SR_TRY(sr_staged_import_subjects(staged, err));
+    /* The keys also show who is hidden or erased. If they are incomplete, outdated, or distrusted,
+     * the control rows correct them. */
     SR_TRY(sr_control_install_override_keys(install, writer->store, options->keys_doubts, err));
+    /* Archives have only the definitions of indexes. The entries come from decrypted values. In a
+     * restore (the argument true), records that violate an index fail only that index. */
     SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, true, may_proceed, options, err), err,
                   "build indexes");
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));
+    /* The keys can show an erasure that no backup has. Without a row for it, a later recovery from
+     * an old disk would revive the person. But a compromised member may have forged distrusted
+     * keys. */
     return options->keys_doubts.are_distrusted ? SR_OK
                                                : sr_control_add_from_keys(writer->store, err);
 }
 
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)
 {
+    /* The store is NULL if an earlier call has failed to reopen it. */
     if (staged->phase == SR_STAGED_FAILED || staged->writer->store == NULL) {
         return sr_err_set(err, SR_CLOSED, "stage an archive: an earlier step failed");
     }
@@ -467,10 +542,12 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
         return sr_err_set(err, SR_AGAIN, "stage an archive: it is incomplete");
     }
     int status = complete_state(staged, err);
+    /* This includes success, because the steps below cannot be repeated. */
     if (status != SR_NO_SPACE) {
         staged->phase = SR_STAGED_FAILED; /* no further call is valid */
     }
     SR_TRY_PREFIX(status, err, "stage an archive");
+    /* Only an import from etcd needs this, because etcd does not limit the keys of a lease. */
     if (staged->options.limits_leases) {
         SR_TRY_PREFIX(check_leases(staged->writer->store, err), err, "stage an archive");
     }

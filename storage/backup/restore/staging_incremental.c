@@ -1,8 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Adds incremental backups to a staged state. If the disk fills up in the middle of a chunk, the
- * same chunk is put again later. Versions that are already staged are recognized by their revision
- * and position, and skipped.
+ * Adds incremental backups to the state that a restore is building. Such a backup is a stream of
+ * chunks: a header with the system records at its end, and then the new leases, control rows, audit
+ * entries, versions of records, and results of requests. A control row is a fact about access, such
+ * as a user or a legal hold.
+ *
+ * The restore may stop within an archive, at a requested revision or time (the bound). That limits
+ * the records and the results of requests. Audit entries and control rows are taken up to the
+ * archive's end, because a restore must not hide an access, or bring back a deleted user.
+ *
+ * Archives can overlap, and a chunk is put again if the disk has filled up in its middle. So every
+ * step can be repeated. Versions that are already staged are recognized by their revision and
+ * position, and skipped. The calls of sr_snapshot_writer_flush bound the memtable, and flush only
+ * if that is due. They must never be in the middle of a revision, because readers look for a
+ * revision in one table, and the check for duplicates sees only the active memtable.
  */
 #include <string.h>
 
@@ -15,12 +26,15 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/state/blob/format.h"
-#include "storage/state/policy/dictionaries.h"
+#include "storage/state/values/dictionaries.h"
 
+/* In seconds; see ensure_lease. */
 #define LOST_TTL 60
 
 /* ---- Versions ---- */
 
+/* The state hash is a chain with one link for each revision. A revision can span chunks, so its
+ * link is completed only when something else follows. */
 static int end_link(struct sr_staged *staged, struct sr_err *err)
 {
     if (!staged->link_open) {
@@ -39,7 +53,9 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
     sr_statehash_begin(staged->hash, staged->state.hash, revision);
     staged->link_open = true;
     staged->added = true;
-    staged->original = false; /* until the rest of what the old cluster did is known */
+    /* The old cluster's hash also covers operations that leave no version. So the hash that is
+     * computed here is not known to be the same, until apply_end_state replaces it. */
+    staged->original = false;
     staged->state.revision = revision;
     staged->next_sub = 0;
     staged->writer->store->apply.revision = revision;
@@ -48,7 +64,7 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
 
 /* A lease may have been granted after one backup and expired before the next. If the restore stops
  * in between, its keys exist, but its TTL is unknown. It gets a short one, since it was
- * short-lived. */
+ * short-lived. Without any lease, those keys would never expire. */
 static void ensure_lease(struct sr_store *store, const struct sr_version *version)
 {
     struct sr_lease lease = {
@@ -68,6 +84,11 @@ static void infer_compaction(struct sr_staged *staged, struct sr_bytes key, int6
     struct sr_blob_name name;
     int64_t last = staged->incremental.compact_revision;
     int64_t inferred = -1;
+    /* A purge of one key compacts at the revision of its marker, which has no range end unless the
+     * key is so long that it is abbreviated. The marker of an erasure has a range end, and shows no
+     * compaction, because an erasure need not compact. No compaction can be later than the one at
+     * the archive's end. For a blob, the exact revision is unknown, so the latest possible one is
+     * assumed. */
     if (sr_purge_marker_keys(key, &end, &(struct sr_interval){0})) {
         inferred = end.size == 0 && revision <= last ? revision : -1;
     } else if (sr_blob_name_parse(key, &name) && name.part == SR_BLOB_REFERENCE) {
@@ -86,10 +107,12 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     if (header->mod_revision != staged->state.revision) {
         SR_TRY(begin_revision(staged, header->mod_revision, err));
     }
+    /* The store would treat this as a bug and abort, so corrupt input is rejected first. */
     if (sr_snapshot_writer_is_duplicate(staged->writer, version)) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld changes a key twice",
                           (long long)header->mod_revision);
     }
+    /* The finished state is read back from disk, and compared with this sum. */
     SR_TRY(sr_staged_sum(staged, packed.data, packed.size, err));
     ensure_lease(staged->writer->store, header);
     if (header->tombstone && sr_key_is_internal(version->key)) {
@@ -97,14 +120,19 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     }
     sr_writer_add(staged->writer->store, version->key, version->value, header);
     sr_statehash_event(staged->hash, version->key, version->value, header);
+    /* The new cluster's commit times must not fall below the restored ones, because a time is
+     * mapped to a revision by bisection. */
     (void)sr_timeline_commit(&staged->state.timeline, header->time_ms);
     staged->next_sub = header->sub + 1;
     staged->versions++;
+    /* The full backup may predate all subjects, whose values have their own keys. This makes finish
+     * check that those keys exist even then. */
     staged->has_encrypted |= header->encrypted;
     return SR_OK;
 }
 
-/* Whether the version is there already: from before this archive, or from the same chunk. */
+/* Whether the version is there already: from an overlapping archive, or from an earlier attempt at
+ * this chunk. The test of base is needed because a full backup does not set next_sub. */
 static bool is_staged(const struct sr_staged *staged, const struct sr_version *version)
 {
     return version->mod_revision <= staged->base ||
@@ -112,7 +140,8 @@ static bool is_staged(const struct sr_staged *staged, const struct sr_version *v
            (version->mod_revision == staged->state.revision && version->sub < staged->next_sub);
 }
 
-/* Commit times never decrease, and all versions of a revision have the same one. */
+/* Commit times never decrease, and all versions of a revision have the same one. So only the first
+ * version of a revision is compared, and a transaction is never split. */
 static bool is_beyond_bound(const struct sr_staged_options *options,
                             const struct sr_version *version)
 {
@@ -146,7 +175,10 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
 
 /* ---- Leases ---- */
 
-/* Leases are renumbered for this cluster. Existing ones came with an earlier backup. */
+/* The number 0 makes the store assign its next lease number, as it does for the leases that
+ * ensure_lease adds. A lease that exists already came with an earlier backup, or with an earlier
+ * attempt at this chunk. Archives do not record revocations, so no lease is removed here. The
+ * deletions of its keys arrive as versions, and the empty lease expires in the new cluster. */
 static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_store *store = staged->writer->store;
@@ -167,6 +199,8 @@ static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_
 
 /* ---- Requests ---- */
 
+/* Restores the results of requests by their IDs, so that a client's retry is not executed twice. A
+ * request beyond the bound is omitted, or its retry would report a write that is not restored. */
 static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
@@ -188,8 +222,8 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
 /* ---- The audit log ---- */
 
 /* A restore that stops within an archive still imports all its audit entries, because those events
- * did happen. After a gap it imports none, but continues with the records; the plan warns of
- * that. */
+ * did happen. The log is a hash chain, so after a gap it imports none. It then continues with the
+ * records, and the plan warns of that. */
 static void begin_audit(struct sr_staged *staged, const struct sr_incremental_header *header)
 {
     const struct sr_incremental_info *info = &header->info;
@@ -201,6 +235,8 @@ static void begin_audit(struct sr_staged *staged, const struct sr_incremental_he
         staged->state.audit = header->audit_log;
         sr_buf_clear(&staged->audit_state);
         sr_buf_append(&staged->audit_state, header->audit_record.data, header->audit_record.size);
+        /* The restore's own audit entry states whether authentication was enabled at the end of the
+         * log. After a gap, staged->users is later than that, so this is a separate copy. */
         sr_buf_wipe(&staged->audit_users);
         sr_buf_append(&staged->audit_users, header->users_record.data, header->users_record.size);
     }
@@ -220,12 +256,14 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
 
 static void begin_control(struct sr_staged *staged, const struct sr_incremental_header *header)
 {
+    /* An overlapping archive that ends at an earlier log entry would roll access back. */
     if (header->info.index <= staged->control_index) {
         staged->imports_control = false;
         return;
     }
     staged->imports_control = true;
     staged->control_index = header->info.index;
+    /* The users have password hashes, so the previous copy is wiped. */
     sr_buf_wipe(&staged->users);
     sr_buf_append(&staged->users, header->users_record.data, header->users_record.size);
     sr_buf_clear(&staged->later_policy);
@@ -240,6 +278,7 @@ static int put_control_rows(struct sr_staged *staged, struct sr_bytes data, stru
     if (!staged->imports_control) {
         return SR_OK;
     }
+    /* The store keeps only the latest rows, but finish also needs the holds of earlier points. */
     sr_hold_rows_select((struct sr_bytes){data.data + 1, data.size - 1}, &staged->hold_rows);
     return sr_control_put_list(staged->writer->store, &reader, err);
 }
@@ -251,7 +290,8 @@ static bool started_in_time(const struct sr_staged *staged, const struct sr_incr
     return staged->options.until_index == 0 || info->index <= staged->options.until_index;
 }
 
-/* Whether an archive has no new revision, but a later state within the bound. */
+/* Whether an archive has no new revision, but a later state within the bound. A change of the
+ * policy is an example. It has no commit time, so the start of its backup stands in for that. */
 static bool adds_only_state(const struct sr_staged *staged, const struct sr_incremental_info *info)
 {
     return info->until == staged->state.revision && info->index > staged->state.applied_index &&
@@ -267,12 +307,15 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
     int status = SR_OK;
     switch ((int)chunk->data.data[0]) {
     case SR_INCREMENTAL_HEADER:
+        /* The check of the archive has already unpacked this chunk, so the steps below need not
+         * wait for the status. */
         status = sr_incremental_header_unpack(chunk->data, &header, err);
         staged->incremental = header.info;
         staged->added = adds_only_state(staged, &header.info);
         begin_audit(staged, &header);
         begin_control(staged, &header);
-        /* A restore that stops within the archive needs this state too. */
+        /* The archive's values may be compressed with these dictionaries, so even a restore that
+         * stops within it needs them. */
         if (sr_dictionary_state_is_newer(header.dictionaries,
                                          sr_buf_bytes(&staged->dictionaries))) {
             sr_buf_clear(&staged->dictionaries);
@@ -308,6 +351,8 @@ static void apply_end_state(struct sr_staged *staged)
     const struct sr_incremental_info *incremental = &staged->incremental;
     struct sr_state *state = &staged->state;
 
+    /* If the restore stops within the next archive, finish needs the policy and the holds of this
+     * point, to keep the history that they retained. */
     sr_buf_clear(&staged->policy);
     sr_buf_append(&staged->policy, staged->later_policy.data, staged->later_policy.size);
     staged->point_holds_end = staged->hold_rows.size;
@@ -316,6 +361,7 @@ static void apply_end_state(struct sr_staged *staged)
     if (incremental->compact_revision > state->compact_revision) {
         state->compact_revision = incremental->compact_revision;
     }
+    /* A backup has the hash only if it ended at the last revision that its store had flushed. */
     staged->original = incremental->at_point;
     if (incremental->at_point) {
         memcpy(state->hash, incremental->state_hash, sizeof(state->hash));
@@ -324,7 +370,10 @@ static void apply_end_state(struct sr_staged *staged)
 
 int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
 {
+    sr_check(staged->phase == SR_STAGED_INCREMENTAL && staged->check.ended);
     SR_TRY(end_link(staged, err));
+    /* The end state of an archive that added nothing may be older than the staged one. That of an
+     * archive in which the restore has stopped is too new. */
     if (staged->added && !staged->stopped) {
         apply_end_state(staged);
     }

@@ -1,23 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Imports the subject keys. This is the last step of a restore, after the state has been verified
- * against the archives:
+ * Gives a restored state its subject keys, and removes the records of erased subjects.
+ *
+ * A subject is a person whose records share a key prefix, which a pattern in the policy defines.
+ * Their values are encrypted with the subject's own key. An erasure destroys that key, because
+ * backups cannot be changed. The keys are stored apart from the archives and are usually newer, so
+ * the archives can have records that no client may read any longer.
+ *
+ * This runs after the state has been verified against the archives, because it changes records:
  *
  *   import the subject keys ──► decrypt every encrypted version ──► drop later subjects
  *                                  ├─ its subject is newer than the keys: add a row for it
  *                                  ├─ erased: delete the record, if it is live
  *                                  └─ no key decrypts it: fail
+ *
+ * Only a row in the table of keys shows that a subject is erased, so a missing key is never taken
+ * for an erasure. Such a record is keyless. It fails the restore, unless the option drops_keyless
+ * accepts its deletion. A subject that is newer than the keys is readable, because its key is
+ * derived from the epoch key, which comes with them.
  */
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "base/secret.h"
+#include "proto/rejection.h"
 #include "storage/audit/key_list.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/events.h"
-#include "storage/state/erasure/erasure_state.h"
+#include "storage/state/erasure/erasure_command.h"
+#include "storage/state/kv/revision.h"
+#include "storage/state/subject/erasure_state.h"
 
-/* How many events to read per view. */
+/* How many versions to read in one view. Between two views, the sweep checks for a cancellation,
+ * and writes its deletions if enough have accumulated. */
 #define BATCH_EVENTS 20000
 
 struct sweep {
@@ -29,7 +45,9 @@ struct sweep {
     struct sr_buf plain;
     struct sr_buf to_delete;       /* record keys, each preceded by its size u16 */
     struct sr_buf erased, keyless; /* the same keys by cause, for an audit entry */
-    struct sr_buf to_purge;        /* for each version: key, its size u32, the bound u64 */
+    /* For each version: its key, that key's size u32, and the revision u64 of the next version. The
+     * size follows the key because the list is read backward. */
+    struct sr_buf to_purge;
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
@@ -53,8 +71,11 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
     }
     sr_subject_patterns_update(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
     const Strongroom__ErasureState *state = store->system_records[SR_SYSTEM_ERASURE]->message;
+    /* The cluster has dropped rows of erased subjects that backups up to this revision may have. */
     sweep->is_outdated = sweep->staged->state.revision <= state->forgotten_revision;
     sr_random_bytes(random, sizeof(random));
+    /* This is the head of an empty table, for lost keys: the epoch, a random epoch key, and a
+     * random salt. */
     sr_put_u32(random, sweep->patterns.key_epoch);
     return sr_subjects_unpack(
         store->subjects, (struct sr_subjects_point){.epoch = sweep->patterns.key_epoch},
@@ -63,15 +84,19 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
         err);
 }
 
-/* Returns what sr_subject_decrypt does. An unencrypted value is older than any erasure of its
- * subject. */
+/* Returns SR_OK if the version may stay, SR_NOT_FOUND if its subject is erased, and SR_KEY if it is
+ * keyless. An unencrypted value of a subject was written before its pattern existed, and so is
+ * older than any erasure of that subject. */
 static int check_version(struct sweep *sweep, const struct sr_events *event)
 {
     struct sr_subject_cipher *cipher = sr_view_cipher(event->view);
     struct sr_subjects *table = sweep->store->subjects;
     if (!event->version.encrypted) {
+        /* UINT32_MAX selects the patterns of all epochs, including those added after this write. */
         struct sr_bytes prefix = {
             event->key.data, sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
+        /* The record belongs to no subject, or the version has no value to remove. That includes
+         * the deletions of this sweep, which it reads too. */
         if (prefix.size == 0 || event->version.tombstone) {
             return SR_OK;
         }
@@ -79,22 +104,30 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
         if (sr_subjects_find(table, &subject, NULL) == SR_SUBJECT_ERASED) {
             return SR_NOT_FOUND;
         }
+        /* Outdated keys cannot show that this subject was not erased, so the value must not
+         * return. */
         return sweep->is_outdated ? SR_KEY : SR_OK;
     }
     struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
     sr_buf_reserve(&sweep->plain, event->value.size);
+    /* The plaintext is not used. Decrypting shows that the key is the right one, so that the
+     * restore fails, and not a client's later read. */
     SR_TRY(sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL));
+    /* A full table cannot store the derived key, which begin_epoch would then make unobtainable. */
     if (!sr_subjects_has_space(table, subject.id)) {
         return SR_KEY;
     }
-    /* Older backups may have a subject whose row is newer than the keys. */
+    /* A row records since when the subject is in use, so that its key is kept while a backup needs
+     * it. For a subject without a row, that is unknown, and older backups may have it. So it gets
+     * the revision 0. */
     bool has_row = sr_subjects_info(table, subject.id).row != SR_NO_ROW;
     sr_subjects_use(table, &subject, has_row ? event->version.mod_revision : 0);
     return SR_OK;
 }
 
-/* Prevents a retention from keeping a version that is erased or has no key. Later versions of its
- * record may be readable, and must stay. @is_lost: it has no key, and a later version. */
+/* Notes a purge for a version that is erased or has no key, if a retention or a legal hold would
+ * keep it through compactions. The purge ends at the next version of its record, which may be
+ * readable, and must stay. @is_lost: it has no key, and a later version. */
 static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_lost,
                       struct sr_err *err)
 {
@@ -109,6 +142,7 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, bool i
     sr_buf_append_u32(&sweep->to_purge, (uint32_t)event->key.size);
     sr_buf_append_u64(&sweep->to_purge,
                       next.mod_revision != 0 ? (uint64_t)next.mod_revision : INT64_MAX);
+    /* Retained history counts as a loss, unless the old cluster had purged it anyway. */
     if (is_lost) {
         int64_t compacted = INT64_MAX; /* so that all purge markers count */
         SR_TRY(sr_key_compact_revision(event->view, retention, event->key, &compacted, err));
@@ -117,7 +151,8 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, bool i
     return SR_OK;
 }
 
-/* Starts with the newest version, so that a key gets at most one marker. */
+/* Starts with the newest version, whose marker also covers the older ones. A key thus gets at most
+ * one marker in this revision, which must not change any key twice. */
 static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_err *err)
 {
     for (size_t end = sweep->to_purge.size; end > 0;) {
@@ -143,7 +178,12 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
         return SR_OK;
     }
 
+    /* A deletion leaves the history. Reads recognize an encrypted version as erased, but they would
+     * return an unencrypted one, and cannot decrypt a keyless one. Only a compaction removes
+     * those. */
     sweep->must_compact |= result == SR_KEY || !event->version.encrypted;
+    /* An ordinary read would not find a record that is hidden for a pending erasure. The record is
+     * deleted only if this is its latest version, because a later one may be readable. */
     int status = sr_view_get_any(event->view, event->key, INT64_MAX, &live, err);
     bool is_live = status == SR_OK && live.mod_revision == event->version.mod_revision;
     if (is_live) {
@@ -215,7 +255,9 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     struct sr_reader reader = sr_reader_of(sweep->to_delete.data, sweep->to_delete.size);
     struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    change.view->shows_hidden = true; /* a subject may be in its second erasure */
+    /* A subject may have returned, and be hidden for a second erasure. The deletion would not find
+     * its records then. */
+    change.view->shows_hidden = true;
     int status = delete_keys(sweep, &reader, &change, &request, err);
     change.view->shows_hidden = false;
     sr_buf_clear(&sweep->to_delete);
@@ -234,16 +276,22 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
         more = status == SR_AGAIN;
         status = more ? SR_OK : status;
         SR_TRY(status);
+        /* Deleting in batches bounds the memory, and the size of each revision. */
         if (!more || sweep->to_delete.size + sweep->to_purge.size > SR_SNAPSHOT_CHUNK_FILL) {
             SR_TRY(delete_pending(sweep, err));
         }
     }
+    /* The keys may exist elsewhere, so dropping their records is the operator's decision. Failing
+     * only now reports their full number. The deletions so far do no harm, because the caller
+     * discards the directory after an error. */
     if (sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
         return sr_err_set(err, SR_CORRUPT,
                           "the subject keys do not decrypt %" PRIu64
                           " records or retained versions, and do not show them as erased",
                           sweep->staged->keyless);
     }
+    /* The store has one compact revision, so this also gives up the history of all other records,
+     * unless it is retained. */
     if (sweep->must_compact) {
         sweep->store->apply.compact_revision = sweep->store->apply.revision;
         SR_TRY(sr_store_flush_offline(sweep->store, err));
@@ -251,12 +299,15 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     return SR_OK;
 }
 
-/* Removes the subjects that were first written after the restored revision, unless their rows
- * record an erasure. What sweeps found does not hold for this state. */
+/* Removes the subjects that were first written after the restored revision. A row that records an
+ * erasure or a request for one stays, because those must not roll back. The old cluster may also
+ * have marked a subject as unused, in order to drop its key later. This earlier state can still
+ * have its records, so that mark is reset. */
 static void drop_later_subjects(const struct sweep *sweep)
 {
     struct sr_store *store = sweep->store;
     int64_t restored = sweep->staged->state.revision;
+    /* The loop runs backward, because a removal moves the last row into the free place. */
     for (uint32_t row = sr_subjects_point(store->subjects).rows; row-- > 0;) {
         struct sr_subject_info info = sr_subjects_row_info(store->subjects, row);
         bool is_later = info.created > restored;
@@ -267,12 +318,14 @@ static void drop_later_subjects(const struct sweep *sweep)
             info.unused = SR_SUBJECT_IN_USE;
             sr_subjects_set_span(store->subjects, &info);
         }
-        /* This state is discarded after a crash, so nothing needs the earlier rows. */
+        /* The table keeps the earlier content of each changed row until the change is durable. This
+         * frees it at once, which is safe because the state is discarded after a crash. */
         sr_subjects_destroy(store->subjects, sr_subjects_point(store->subjects));
     }
 }
 
-/* The old cluster's epoch key must reveal nothing about new subjects. */
+/* Starts an epoch with a fresh random key. The keys of new subjects are derived from the epoch key,
+ * so the old cluster's disks would otherwise reveal them, even after an erasure. */
 static int begin_epoch(struct sweep *sweep, struct sr_err *err)
 {
     Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
@@ -280,15 +333,15 @@ static int begin_epoch(struct sweep *sweep, struct sr_err *err)
         .change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE, .configure = &configure};
     struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
     struct sr_reply ignored = {0};
-    enum sr_api_error error = SR_API_NONE;
     uint8_t random[SR_KEY_BYTES];
     SR_AUTO_WIPE(random);
     sr_random_bytes(random, sizeof(random));
     configure.random = (ProtobufCBinaryData){sizeof(random), random};
-    SR_TRY(sr_erasure_apply(&change, &command, 0, &ignored, &error, err));
-    if (error != SR_API_NONE) {
-        return sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(error));
+    int status = sr_erasure_apply(&change, &command, 0, &ignored, err);
+    if (status == SR_COMMAND_REJECTED) { /* the command is valid, so the restored state is not */
+        return sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(sr_rejection(status, err)));
     }
+    SR_TRY(status);
     return sr_store_flush_offline(sweep->store, err);
 }
 
@@ -303,14 +356,20 @@ static void sweep_close(struct sweep *sweep)
 
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
 {
+    sr_check(!staged->pinned); /* the sweep reuses the pin of the final flush */
     struct sr_store *store = staged->writer->store;
     SR_AUTO(sweep_close)
     struct sweep sweep = {.staged = staged, .store = store};
+    /* No log entry supplies a commit time for the deletions, so they get that of the restore. */
     store->entry_time_ms = staged->options.origin.time_ms;
     SR_TRY(import_keys(&sweep, staged->options.subject_keys, err));
+    /* A store that never had subjects needs no sweep. If only incremental backups had some, and the
+     * keys are lost, the sweep must still find their records. */
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
         return sr_audit_record_origin(store, &staged->options.origin, err);
     }
+    /* The pin keeps the flushes of the sweep from compacting versions that it has yet to read.
+     * After an error, sr_staged_close ends it. */
     SR_TRY(sr_pin_begin(store, &staged->pin, err));
     staged->pinned = true;
     /* The entry of the origin precedes those of the deletions. */
@@ -322,5 +381,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     }
     sr_pin_end(store, &staged->pin);
     staged->pinned = false;
-    return sr_snapshot_writer_reopen(staged->writer, 0, err); /* reads the keys back */
+    /* Reopening reads the keys back from the disk. The limit 0 makes it check every page of the
+     * database. */
+    return sr_snapshot_writer_reopen(staged->writer, 0, err);
 }

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Names, signs, and validates announcements, and finds the current generation among them.
+ *
+ * A takeover (a restore, a recovery, or a promotion) replaces a cluster by one of a higher
+ * generation. All such clusters form one store. The old cluster must stop, but a backup target is
+ * often all that the two share. So each generation is announced there in one immutable object
+ * (decision 0200). Its lineage records the takeover, with the operator's signature.
+ *
+ * Any writer of the target can store such an object. This file checks only that one is well formed,
+ * and leaves it to the caller whether to trust its signers. The search for the current generation
+ * skips invalid objects, so that one of them cannot block a takeover.
  */
 #include "storage/backup/takeover/announcement.h"
 
@@ -18,8 +27,11 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
 
-#define LABEL            "strongroom announcement 1"
-#define FIELD_CHARS      ((size_t)17) /* a number and its separator */
+/* The label is signed too, so that another kind of document by the same key cannot pass as an
+ * announcement. */
+#define LABEL       "strongroom announcement 1"
+#define FIELD_CHARS ((size_t)17) /* a number and its separator */
+/* Bounds the memory that a forged object can take. A larger one counts as invalid. */
 #define OBJECT_BYTES_MAX ((size_t)1024 * 1024)
 /* Each takeover adds at most one step to a number that it has seen, so a gap between two numbers
  * consists of takeovers that this target has missed. A larger gap than this is a forgery, which
@@ -28,6 +40,8 @@
 
 /* ---- Names ---- */
 
+/* The fields have a fixed width, and are in the order in which generations are compared. So a
+ * listing returns the generations of each store in ascending order. */
 static const char *name_of(const Strongroom__Generation *generation, char out[SR_TARGET_NAME_MAX])
 {
     (void)snprintf(
@@ -49,6 +63,8 @@ static bool parse_name(const char *name, Strongroom__Generation *ret)
     ret->number = strtoull(fields + FIELD_CHARS, NULL, 16);
     ret->start_ms = strtoull(fields + 2 * FIELD_CHARS, NULL, 16);
     ret->cluster_id = strtoull(fields + 3 * FIELD_CHARS, NULL, 16);
+    /* strtoull accepts other spellings too. Such a name would sort wrongly, and a download by its
+     * generation would not find it. */
     return sr_generation_is_valid(ret) && strcmp(name_of(ret, canonical), name) == 0;
 }
 
@@ -62,29 +78,48 @@ static int list_names(struct sr_target *target, uint64_t store_id, sr_target_eac
     return sr_target_list(target, prefix, each, arg, err);
 }
 
-static int add_generation(void *arg, const struct sr_target_object *object, struct sr_err *err)
+struct visitor {
+    sr_generation_cb each;
+    void *arg;
+};
+
+static int visit_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct sr_announced *announced = arg;
+    const struct visitor *visitor = arg;
     Strongroom__Generation generation;
     (void)err;
-    if (!parse_name(object->name, &generation)) {
-        return SR_OK;
+    if (parse_name(object->name, &generation)) {
+        visitor->each(visitor->arg, &generation);
     }
+    return SR_OK;
+}
+
+int sr_announcements_each(struct sr_target *target, uint64_t store_id, sr_generation_cb each,
+                          void *arg, struct sr_err *err)
+{
+    return list_names(target, store_id, visit_name, &(struct visitor){each, arg}, err);
+}
+
+static void add_generation(void *arg, const Strongroom__Generation *generation)
+{
+    struct sr_announced *announced = arg;
+    /* Drop the lowest, because the highest generations decide which cluster is current. */
     if (announced->count == SR_ANNOUNCED_MAX) {
         announced->count--;
-        memmove(announced->list, announced->list + 1, announced->count * sizeof(generation));
+        memmove(announced->list, announced->list + 1, announced->count * sizeof(*generation));
     }
-    announced->list[announced->count++] = generation;
-    return SR_OK;
+    announced->list[announced->count++] = *generation;
 }
 
 int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr_announced *ret,
                           struct sr_err *err)
 {
     ret->count = 0;
-    return list_names(target, store_id, add_generation, ret, err);
+    return sr_announcements_each(target, store_id, add_generation, ret, err);
 }
 
+/* Forged names can push a genuine announcement out of the list, so callers must not conclude from a
+ * full list that there is none. */
 bool sr_announced_may_omit_higher(const struct sr_announced *announced,
                                   const Strongroom__Generation *generation)
 {
@@ -92,6 +127,10 @@ bool sr_announced_may_omit_higher(const struct sr_announced *announced,
            sr_generation_is_higher(&announced->list[0], generation);
 }
 
+/* Unverified names count too. A number that is too high costs nothing, but with one that is too
+ * low, the new cluster would be superseded from its start. The names arrive in ascending order, so
+ * the gap is measured from the last accepted one. This does not use sr_announcements_list, from
+ * which forged names could displace the genuine ones. */
 static int raise_number(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     uint64_t *number = arg;
@@ -110,6 +149,8 @@ int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, u
     return list_names(target, store_id, raise_number, number, err);
 }
 
+/* Unlike raise_number, this keeps the whole generation, because the caller must also report a
+ * higher one that has the same number. */
 static int raise_generation(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     Strongroom__Generation *highest = arg;
@@ -122,6 +163,8 @@ static int raise_generation(void *arg, const struct sr_target_object *object, st
     return SR_OK;
 }
 
+/* In a versioned bucket, a delete marker hides even a locked announcement from ordinary listings. A
+ * takeover must still be numbered above it, or it would stop once the marker is removed. */
 int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Generation *highest,
                                      struct sr_err *err)
 {
@@ -135,6 +178,8 @@ int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Gener
 
 static bool is_valid(const Strongroom__Announcement *body, const Strongroom__Generation *named)
 {
+    /* The verification of the key rotations reads keys and signatures of exactly these sizes. No
+     * genuine writer lists more keys than the limit. */
     for (size_t i = 0; i < body->n_retired_keys; i++) {
         const Strongroom__RetiredKey *previous = body->retired_keys[i];
         if (i == SR_BACKUP_RETIRED_KEYS_MAX || previous->public_key.len != SR_SIGNING_BYTES ||
@@ -145,7 +190,9 @@ static bool is_valid(const Strongroom__Announcement *body, const Strongroom__Gen
     if (body->generation == NULL || body->lineage == NULL || !sr_lineage_is_valid(body->lineage)) {
         return false;
     }
-    /* The operator's signature is in the lineage, so that must be of the same generation. */
+    /* The operator's signature is in the lineage, so that must be of the same generation. Otherwise
+     * a forger could attach a genuine signature to a higher number. Only a store's first cluster
+     * has no takeover in its lineage. */
     Strongroom__Generation expected = sr_generation_of_lineage(body->lineage);
     if (expected.number == 0) {
         expected = sr_generation_first(named->cluster_id);
@@ -158,6 +205,8 @@ static void unpack(struct sr_bytes file, struct sr_announcement *ret)
     const ProtobufCMessageDescriptor *descriptor = &strongroom__announcement__descriptor;
     SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
     size_t size = 0;
+    /* Any key can have signed, so the payload is untrusted. Its nesting is checked first, because
+     * protobuf-c has no limit on recursion. */
     if (sr_signed_open(LABEL, file, &payload, &size, ret->signer, &(struct sr_err){0}) == SR_OK &&
         sr_message_check(descriptor, payload, size, NULL) == SR_OK) {
         ret->body = strongroom__announcement__unpack(NULL, size, payload);
@@ -173,6 +222,8 @@ int sr_announcement_read(struct sr_target *target, const Strongroom__Generation 
     *ret = (struct sr_announcement){0};
     int status =
         sr_target_get_bytes(target, name_of(generation, name), OBJECT_BYTES_MAX, &file, &size, err);
+    /* An oversized object is an invalid announcement, which callers skip, and no failure of the
+     * target. */
     if (status != SR_LIMIT) {
         SR_TRY(status);
         unpack((struct sr_bytes){file, size}, ret);
@@ -193,16 +244,16 @@ void sr_announcement_close(struct sr_announcement *announcement)
 bool sr_announcement_descends_from(const struct sr_announcement *announcement,
                                    const uint8_t key[SR_SIGNING_BYTES])
 {
-    Strongroom__Manifest chain = {.retired_keys = announcement->body->retired_keys,
-                                  .n_retired_keys = announcement->body->n_retired_keys};
-    struct sr_manifest signers = {.body = &chain};
-    memcpy(signers.public_key, announcement->signer, SR_SIGNING_BYTES);
+    struct sr_signers signers = {.signer = announcement->signer,
+                                 .retired = announcement->body->retired_keys,
+                                 .retired_count = announcement->body->n_retired_keys};
     return memcmp(announcement->signer, key, SR_SIGNING_BYTES) == 0 ||
-           sr_signers_include(&signers, key);
+           sr_signers_include(signers, key);
 }
 
 /* ---- The current generation ---- */
 
+/* One object is enough, and only an error ends a listing early. */
 static int end_listing(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)arg;
@@ -210,7 +261,8 @@ static int end_listing(void *arg, const struct sr_target_object *object, struct 
 }
 
 /* A restore or a recovery announces itself before its node has ever started, and the operator may
- * abandon it. Only its backups show that it has served. A running node announces all others. */
+ * abandon it. Its backups show that it has served, so this looks for any object under its ID. A
+ * first or a promoted cluster is announced by a running node, so it needs no such check. */
 static int has_served(struct sr_target *target, const Strongroom__Announcement *body, bool *ret,
                       struct sr_err *err)
 {
@@ -225,7 +277,8 @@ static int has_served(struct sr_target *target, const Strongroom__Announcement *
     return *ret ? SR_OK : status;
 }
 
-/* Returns the store of @cluster_id, or else the only store; 0: there are none, or several. */
+/* Returns the store of @cluster_id, or else the only store; 0: there are none, or several.
+ * Unrelated stores can share a target, and their generations are not comparable. */
 static uint64_t choose_store(const struct sr_announced *announced, uint64_t cluster_id)
 {
     for (size_t i = 0; i < announced->count; i++) {
@@ -233,6 +286,7 @@ static uint64_t choose_store(const struct sr_announced *announced, uint64_t clus
             return announced->list[i].store_id;
         }
     }
+    /* The list is sorted by store, so comparing its ends is enough. */
     size_t count = announced->count;
     return count > 0 && announced->list[0].store_id == announced->list[count - 1].store_id
                ? announced->list[0].store_id
@@ -246,6 +300,8 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
     *ret = (struct sr_announcement){0};
     SR_TRY(sr_announcements_list(target, 0, &announced, err));
     uint64_t store_id = choose_store(&announced, cluster_id);
+    /* The highest generation that has served is current, so the search runs backward. No valid name
+     * has the store 0, so without a chosen store it finds none. */
     for (size_t i = announced.count; i-- > 0;) {
         SR_AUTO(sr_announcement_close) struct sr_announcement candidate = {0};
         bool is_current = false;
@@ -253,6 +309,8 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
             continue;
         }
         int status = sr_announcement_read(target, &announced.list[i], &candidate, err);
+        /* Any other error fails the search. Skipping an announcement during an outage would make a
+         * replaced cluster seem current. */
         if (status != SR_CORRUPT) {
             SR_TRY(status);
             SR_TRY(has_served(target, candidate.body, &is_current, err));
@@ -272,25 +330,29 @@ int sr_announcement_write(struct sr_target *target, Strongroom__Generation gener
                           const Strongroom__BackupCatalog *catalog, unsigned lock_days,
                           struct sr_err *err)
 {
-    struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
+    struct sr_retired_keys retired = {0};
     Strongroom__Announcement body = STRONGROOM__ANNOUNCEMENT__INIT;
     SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     SR_AUTO(sr_buf_close) struct sr_buf file = {0};
     uint8_t public_key[SR_SIGNING_BYTES];
     char name[SR_TARGET_NAME_MAX];
+    /* The retired keys let an old cluster verify that this signer succeeds a key that it knows. */
     if (catalog != NULL) {
         SR_TRY(sr_ed25519_public(seed, public_key, err));
-        signers.manifest.kind = SR_ARCHIVE_FULL; /* which lists the entire chain */
-        sr_signers_fill(&signers, catalog, public_key);
+        sr_signers_list_retired(catalog, public_key, SR_BACKUP_RETIRED_KEYS_MAX, &retired);
     }
     body.generation = &generation;
     body.lineage = &lineage;
-    body.retired_keys = signers.manifest.retired_keys;
-    body.n_retired_keys = signers.manifest.n_retired_keys;
+    body.retired_keys = retired.list;
+    body.n_retired_keys = retired.count;
     SR_TRY(sr_signed_pack(LABEL, seed, sr_message_append(&payload, &body.base), &file, err));
+    /* The announcement is all that stops an old cluster, so it is locked against deletion like the
+     * backups (decision 0215). */
     struct sr_target_put_options options = {
         .retain_until_ms = lock_days != 0 ? sr_clock_wall_ms() + lock_days * SR_DAY_MS : 0};
     int status = sr_target_put_bytes(target, name_of(&generation, name), file.data, file.size,
                                      &options, err);
-    return status == SR_EXISTS ? SR_OK : status; /* another member was first */
+    /* Another member or an earlier attempt may have stored it. The existing object is not
+     * checked. */
+    return status == SR_EXISTS ? SR_OK : status;
 }

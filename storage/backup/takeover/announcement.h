@@ -2,16 +2,22 @@
  *
  * Stores and reads the announcements at a target (docs/formats/manifest.md, decision 0200).
  *
+ * A takeover (a restore, a recovery, or a promotion) replaces a cluster by one of a higher
+ * generation, and the old cluster must stop when it learns of that. A store is a first cluster and
+ * all that have replaced it. A lineage records the takeovers that led to a cluster.
+ *
  * A target is often all that two clusters of one store share. So each generation is announced there
- * in one object, which is never replaced or deleted:
+ * in one object, which no node or command replaces or deletes:
  *
  *   generations/STORE-NUMBER-START-CLUSTER
  *
  * The names sort like the generations, so one listing shows whether a higher one exists. That needs
  * a consistent listing, but no conditional write, which not all servers have.
  *
- * Any writer of the target can store an announcement. Nothing here decides whether to trust one:
- * see node/backup/takeover/fence.h. Functions that take a target block.
+ * Any writer of the target can store an announcement. Nothing here decides whether to trust one,
+ * because that depends on the keys that the caller knows. A cluster stops only if an authorized
+ * operator has signed the takeover (node/backup/takeover/fence.h). Functions that take a target
+ * block.
  */
 #ifndef SR_STORAGE_BACKUP_TAKEOVER_ANNOUNCEMENT_H
 #define SR_STORAGE_BACKUP_TAKEOVER_ANNOUNCEMENT_H
@@ -22,9 +28,12 @@
 #include "storage/target/target.h"
 
 #define SR_ANNOUNCEMENT_PREFIX "generations/"
-#define SR_ANNOUNCED_MAX       64
+/* Any writer of the target can add names, so a listing keeps only this many, which bounds its
+ * memory and the downloads that follow. */
+#define SR_ANNOUNCED_MAX 64
 
-/* The generations that the names at a target show. */
+/* The generations that the names at a target show, in ascending order. Nothing is verified. Of more
+ * than fit, the last are kept, because the highest decide which cluster is current. */
 struct sr_announced {
     Strongroom__Generation list[SR_ANNOUNCED_MAX]; /* the last in the order of their names */
     size_t count;
@@ -33,6 +42,8 @@ struct sr_announced {
 /* An announcement that is well formed, and signed by the key that it names. */
 struct sr_announcement {
     Strongroom__Announcement *body; /* it has a generation and a lineage; NULL: there is none */
+    /* A forger can sign with a key of its own, so the caller must relate this one to a key that it
+     * knows. */
     uint8_t signer[SR_SIGNING_BYTES];
 };
 
@@ -40,18 +51,27 @@ struct sr_announcement {
  * error. */
 int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr_announced *ret,
                           struct sr_err *err);
+/* Calls @each with every generation that sr_announcements_list would consider, however many there
+ * are. @each must not call the target. Fails with the target's error. A caller that must find every
+ * cluster uses this after a full list, whose names may all be forged. */
+typedef void (*sr_generation_cb)(void *arg, const Strongroom__Generation *generation);
+int sr_announcements_each(struct sr_target *target, uint64_t store_id, sr_generation_cb each,
+                          void *arg, struct sr_err *err);
 /* Whether the listing @announced of one store is too short for all generations above @generation.
- */
+ * Forged names could then hide a genuine one, so the caller must assume that they do. */
 bool sr_announced_may_omit_higher(const struct sr_announced *announced,
                                   const Strongroom__Generation *generation);
 /* Raises @number, which is that of a generation of the store @store_id, to the highest that the
- * target shows. Numbers that no takeover can have reached are ignored. Fails with the target's
- * error. */
+ * target shows, so that a takeover can choose a higher one. Unverified names count, because a
+ * number that is too high does no harm. Numbers that no takeover can have reached are ignored,
+ * because one forged name could otherwise use up all numbers. Fails with the target's error. */
 int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, uint64_t *number,
                                   struct sr_err *err);
 
 /* Raises @highest, a generation, to the highest of its store whose announcement is behind a delete
- * marker. Numbers are ignored as above. Fails as sr_target_list_hidden. */
+ * marker. Numbers are ignored as above. Fails as sr_target_list_hidden. In a versioned bucket, such
+ * a marker hides even a locked object from ordinary listings. A takeover with a lower number would
+ * stop once the marker is removed. */
 int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Generation *highest,
                                      struct sr_err *err);
 
@@ -61,21 +81,29 @@ int sr_announcement_read(struct sr_target *target, const Strongroom__Generation 
                          struct sr_announcement *ret, struct sr_err *err);
 /* Finds the highest generation that has served, which is the current one as far as @target shows.
  * With a @cluster_id that the target announces, only its store counts. ret->body stays NULL if
- * there is none, or if that leaves several stores. Always close @ret. Fails with the target's
- * error. */
+ * there is none, or if that leaves several stores, whose generations are not comparable. Only the
+ * last SR_ANNOUNCED_MAX names of all stores are considered, and invalid objects are skipped. Always
+ * close @ret. Fails with the target's error. A restore counts as having served only once it has
+ * stored objects, because the operator may abandon it after its announcement. */
 int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
                                  struct sr_announcement *ret, struct sr_err *err);
 void sr_announcement_close(struct sr_announcement *announcement);
 
-/* Announces @generation, unless that has been done. @lineage has the operator's signature of it.
- * The object is signed with @seed, and lists the keys that precede that one in @catalog, which may
- * be NULL. It is locked for @lock_days, unless that is 0. SR_CRYPTO, or the target's error. */
+/* Announces @generation, unless an object of that name exists. That counts as success, because
+ * several members may announce it at once. After a takeover, @lineage has the operator's signatures
+ * of it, if any. The object is signed with @seed, and lists the keys that precede that one in
+ * @catalog, which is NULL for a restore or a recovery, whose key has no predecessor. It is locked
+ * for @lock_days, unless that is 0. SR_CRYPTO, or the target's error. The earlier keys let an old
+ * cluster verify that the signer succeeds a key that it knows. The lock keeps an attacker from
+ * destroying the object that stops that cluster. */
 int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
                           Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
                           const Strongroom__BackupCatalog *catalog, unsigned lock_days,
                           struct sr_err *err);
 
-/* Whether @announcement is signed by @key, or by a later key of the same key rotation chain. */
+/* Whether @announcement is signed by @key, or by a later key of the same key rotation chain. This
+ * shows that its writer had the secret of the cluster that used @key, and not just access to the
+ * target. */
 bool sr_announcement_descends_from(const struct sr_announcement *announcement,
                                    const uint8_t key[SR_SIGNING_BYTES]);
 

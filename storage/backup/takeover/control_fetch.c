@@ -1,6 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Plans a restore of the source's newest state, and reads only the control rows of its archives.
+ * Collects the control rows in one cluster's backups at one target. A control row is a fact about
+ * access, such as a user, a legal hold, or an erasure. A takeover, which replaces a cluster by a
+ * new one, needs the latest of each from every source, or it could bring back a deleted user
+ * (decision 0202).
+ *
+ * 1. Plan a restore of the newest state. If that fails, plan again with salvage, which skips
+ *    corrupt backups.
+ * 2. Check the signer. Any writer of the target could otherwise store rows that make it an
+ *    administrator.
+ * 3. Read the rows of the plan's full backup (its base), and of the incremental backups after it.
+ *
+ * Each row has a stamp, by which the caller merges it, so order and duplicates do not matter. A
+ * failure therefore does not end the reading. The caller gets every row that is readable, and an
+ * error if later ones may be missing. Positions are Raft log indexes, because rows change without a
+ * new revision.
  */
 #include "storage/backup/takeover/control_fetch.h"
 
@@ -9,6 +23,8 @@
 
 #include "storage/backup/restore/archive_start.h"
 
+/* An operator is waiting, and a target that was lost with its region never responds. So a takeover
+ * gives up soon, and also ignores the rate limit of routine backups. */
 #define ATTEMPTS_MAX       2
 #define CONNECT_TIMEOUT_MS 3000
 #define STALL_TIMEOUT_MS   10000
@@ -17,7 +33,7 @@ int sr_takeover_open_target(struct sr_target_config settings, struct sr_target *
                             struct sr_err *err)
 {
     settings.bytes_per_second = 0;
-    if (strncmp(settings.url, "file:", strlen("file:")) != 0) { /* which rejects these settings */
+    if (!sr_target_is_local(settings.url)) { /* a directory rejects these settings */
         settings.max_attempts = ATTEMPTS_MAX;
         settings.connect_timeout_ms = CONNECT_TIMEOUT_MS;
         settings.stall_timeout_ms = STALL_TIMEOUT_MS;
@@ -25,6 +41,9 @@ int sr_takeover_open_target(struct sr_target_config settings, struct sr_target *
     return sr_target_open(&settings, ret, err);
 }
 
+/* There are two candidate keys, because a promoted cluster continues its parent's key rotations,
+ * whereas a restored one starts with its own key. `access merge` can accept any signer, because the
+ * operator reviews each change. */
 static bool is_trusted(const struct sr_control_source *source, const struct sr_plan *plan)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -41,19 +60,24 @@ static bool read_archive(const struct sr_control_source *source, const struct sr
                          struct sr_buf *out, struct sr_err *failure)
 {
     struct sr_err err = {0};
+    /* The download is saved if the signed manifest counts no rows, or if the caller has all rows up
+     * to its index. */
     if (manifest->body->control_rows == 0 || manifest->body->index <= source->skipped_index ||
         sr_archive_read_control_rows(manifest, source->targets.list[0], source->keyrings,
                                      source->keyring_count, out, &err) == SR_OK) {
         return true;
     }
+    /* The caller's own state has reached that index, so an earlier backup is read only in case it
+     * is of another history. Its failure is no loss. */
     if (manifest->body->index > source->reached_index && failure->status == SR_OK) {
         *failure = err;
     }
     return false;
 }
 
-/* Reads those between the base of @plan and the log index @until. Incremental backups after a gap
- * are of no use for records, but their rows are. */
+/* Reads those between the base of @plan and the log index @until. Earlier ones add nothing, because
+ * a full backup has all rows. Incremental backups after a gap are of no use for records, but their
+ * rows are. */
 static void read_incrementals(const struct sr_control_source *source, const struct sr_plan *plan,
                               uint64_t until, struct sr_buf *out, struct sr_err *failure)
 {
@@ -66,7 +90,9 @@ static void read_incrementals(const struct sr_control_source *source, const stru
 }
 
 /* The newest full backup may be corrupt, or use a key that the caller lacks. Most of its rows are
- * then still in an earlier one, and in the incremental backups between the two. */
+ * then still in an earlier one, and in the incremental backups between the two. The search runs
+ * backward, because the newest readable one leaves the fewest of those to read. It does not clear
+ * @failure, since the last changes before the base may be in no other backup. */
 static void read_before_base(const struct sr_control_source *source, const struct sr_plan *plan,
                              struct sr_buf *out, struct sr_err *failure)
 {
@@ -79,6 +105,8 @@ static void read_before_base(const struct sr_control_source *source, const struc
             options.sequence = plan->full[i]->body->sequence;
         }
     }
+    /* The first plan has not read the incremental manifests before its base, so this needs another.
+     * That reads the target again, which may have changed, so its signer is checked again. */
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *earlier = NULL;
     if (options.sequence != 0 &&
         sr_plan_create_parallel(source->targets, &options, &earlier, &(struct sr_err){0}) ==
@@ -111,6 +139,8 @@ static const struct sr_plan_cluster *find_cluster(const struct sr_plan *plan, ui
 
 /* ---- What was fetched ---- */
 
+/* The sequence numbers in the names are reported even if the backups are unusable. The caller
+ * compares a later listing with them, to find what has arrived since. */
 static void describe_names(const struct sr_plan *plan, uint64_t cluster_id,
                            struct sr_fetched_backups *ret)
 {
@@ -142,12 +172,16 @@ static uint64_t describe_newest(struct sr_manifest *const *list, size_t count,
     return newest != NULL ? newest->body->sequence : 0;
 }
 
+/* The new cluster records these digests as inherited. It deletes the old cluster's subject keys
+ * only if its own survey of the target finds nothing newer (decision 0205). */
 void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups *ret)
 {
     describe_names(plan, plan->cluster_id, ret);
     ret->index = plan->newest->body->index;
     ret->revision = plan->newest->body->until_revision;
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
+    /* The search for backups behind delete markers starts from these. They come from trusted
+     * manifests, because an attacker can add a higher name. */
     ret->known.revision = ret->revision;
     ret->known.last_full = describe_newest(plan->full, plan->full_count, ret);
     ret->known.last_incremental = describe_newest(plan->incrementals, plan->incremental_count, ret);
@@ -180,8 +214,12 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
                                          .signed_by = source->signed_by};
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
     struct sr_err failure = {0};
+    /* The first plan is strict, because salvage would turn the error that the caller must report
+     * into a warning. */
     int status = sr_plan_create_parallel(source->targets, &options, &plan, &failure);
     describe_names(plan, source->cluster_id, ret);
+    /* The cluster has no backups here, so nothing is missed. With names but no usable full backup,
+     * the same status is a failure. */
     if (status == SR_NOT_FOUND && find_cluster(plan, source->cluster_id) == NULL) {
         return SR_OK;
     }
@@ -203,13 +241,17 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
                          "nothing shows that their signer %s belongs to this store",
                          plan->fingerprint);
     }
-    /* Those backups were not read, so their index is unknown. */
+    /* The backups of a later signer were not read, so their index is unknown, and they may have
+     * later rows (decision 0214). */
     if (status == SR_OK && plan->skipped_successor[0] != '\0') {
         return sr_err_set(err, SR_REJECTED,
                           "their signer %s may succeed the one that is used: if it is the "
                           "cluster's, restore with it as --signed-by, or without that option",
                           plan->skipped_successor);
     }
+    /* A failure is ignored only if all manifests were read, and none is ahead of the caller. A
+     * rejected or unreadable manifest has an unknown index, and so may be ahead. With reached_index
+     * 0, the caller has no state that could have the rows. */
     bool is_later = status != SR_OK || plan->rejected + plan->unreadable > 0 ||
                     source->reached_index == 0 || plan->newest->body->index > source->reached_index;
     if (failure.status != SR_OK && is_later) {
@@ -232,6 +274,8 @@ struct listing {
     bool has_later;
 };
 
+/* Only manifests count, because an archive without one is not a complete backup. The names need no
+ * verification, because a later one only makes the caller fetch, which checks the signer. */
 static int note_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)err;
@@ -244,20 +288,67 @@ static int note_name(void *arg, const struct sr_target_object *object, struct sr
     return SR_OK;
 }
 
-/* Two blocks of incremental backups are enough. Retention deletes the next ones only after a later
- * full backup. */
+/* One later name settles the result, so SR_EXISTS ends what may be a long listing. */
+static int stop_at_later(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    const struct listing *listing = arg;
+    SR_TRY(note_name(arg, object, err));
+    return listing->has_later ? sr_err_set(err, SR_EXISTS, "there is a later backup") : SR_OK;
+}
+
+/* Sets names->has_later if a manifest under @prefix follows @last_incremental. */
+static int list_incremental(struct sr_target *target, const char *prefix, uint64_t last_incremental,
+                            struct sr_newest_names *names, struct sr_err *err)
+{
+    struct listing listing = {.known_sequence = last_incremental};
+    struct sr_err cause = {0};
+    int status = sr_target_list(target, prefix, stop_at_later, &listing, &cause);
+    names->has_later |= listing.has_later;
+    return status == SR_OK || listing.has_later ? SR_OK : sr_err_set(err, status, "%s", cause.text);
+}
+
+/* This listing does not stop early, because it also counts the full backups. A target without any
+ * may be the wrong place, such as an empty mount point, where the lack of later backups shows
+ * nothing. */
+static int list_full(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
+                     struct sr_newest_names *ret, struct sr_err *err)
+{
+    struct listing listing = {.known_sequence = last_full};
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(cluster_id, SR_ARCHIVE_FULL, prefix);
+    SR_TRY(sr_target_list(target, prefix, note_name, &listing, err));
+    *ret = (struct sr_newest_names){listing.count, listing.has_later};
+    return SR_OK;
+}
+
+/* This finds a later backup however far the sequence numbers have skipped. A promotion has only
+ * seconds, and uses sr_list_newest_names instead. */
+int sr_list_all_names(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
+                      uint64_t last_incremental, struct sr_newest_names *ret, struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    SR_TRY(list_full(target, cluster_id, last_full, ret, err));
+    sr_object_prefix(cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
+    return list_incremental(target, prefix, last_incremental, ret, err);
+}
+
+/* A block is a range of sequence numbers with a common name prefix. Listing all blocks would be
+ * slow, so only that of the last known incremental backup and the following one are listed. They
+ * have the next backup, unless the sequence numbers have skipped an entire block. Retention deletes
+ * that backup only after a later full one, which the first listing finds. */
 int sr_list_newest_names(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
                          uint64_t last_incremental, struct sr_newest_names *ret, struct sr_err *err)
 {
-    struct listing full = {.known_sequence = last_full};
-    struct listing incremental = {.known_sequence = last_incremental};
-    char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_prefix(cluster_id, SR_ARCHIVE_FULL, prefix);
-    SR_TRY(sr_target_list(target, prefix, note_name, &full, err));
-    for (uint64_t i = 0; i < 2; i++) {
-        sr_object_block_prefix(cluster_id, last_incremental / SR_BLOCK_SEQUENCES + i, prefix);
-        SR_TRY(sr_target_list(target, prefix, note_name, &incremental, err));
+    /* A new chain continues after the numbers of all removed targets, so its first backup can be in
+     * any block. This listing is short too, because it ends at the first manifest. */
+    if (last_incremental == 0) {
+        return sr_list_all_names(target, cluster_id, last_full, 0, ret, err);
     }
-    *ret = (struct sr_newest_names){full.count, full.has_later || incremental.has_later};
+    SR_TRY(list_full(target, cluster_id, last_full, ret, err));
+    for (uint64_t i = 0; i < 2; i++) {
+        char prefix[SR_OBJECT_NAME_BYTES_MAX];
+        sr_object_block_prefix(cluster_id, last_incremental / SR_BLOCK_SEQUENCES + i, prefix);
+        SR_TRY(list_incremental(target, prefix, last_incremental, ret, err));
+    }
     return SR_OK;
 }

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Names, lists, and replaces heartbeats.
+ * Names, lists, and replaces heartbeats: the small objects with which a cluster shows at a backup
+ * target that it is running (decision 0135). A takeover, which replaces the cluster, reads them so
+ * that it does not stop production by mistake.
+ *
+ * A name has the store (the first cluster and all that have replaced it), the cluster, and a count
+ * that increases with each heartbeat. A reader compares two listings, and so depends on no clock.
+ *
+ * Heartbeats are not signed, because a restore may not know the signer of a later cluster. Any
+ * writer of the target can forge one, so its size, its timeout, and its texts are limited here.
  */
 #include "storage/backup/takeover/heartbeat.h"
 
@@ -13,9 +21,13 @@
 #include "base/rfc3339.h"
 #include "proto/message.h"
 
-#define FIELD_CHARS      ((size_t)17) /* a number and its separator */
-#define READ_ATTEMPTS    3
+#define FIELD_CHARS   ((size_t)17) /* a number and its separator */
+#define READ_ATTEMPTS 3
+/* A genuine heartbeat has only two names, a few numbers, and a few public keys. */
 #define OBJECT_BYTES_MAX ((size_t)4096)
+/* The highest valid count. sr_heartbeats_of adds one, and must not wrap to 0, which means none. A
+ * cluster gets here only by continuing from a forged name, and then starts again at 0. */
+#define COUNT_MAX (UINT64_MAX - 1)
 /* Covers clock skew, and voters that have not noticed the loss of their leader yet. */
 #define CLEARLY_NEWER_MS 5000
 
@@ -48,13 +60,18 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
                                      .cluster_id = strtoull(fields + FIELD_CHARS, NULL, 16),
                                      .count = strtoull(fields + 2 * FIELD_CHARS, NULL, 16),
                                      .modified_ms = object->modified_ms};
-    if (name.cluster_id == 0 || strcmp(name_of(&name, canonical), object->name) != 0) {
+    /* strtoull accepts other spellings too, under which the object could be neither downloaded nor
+     * deleted. The cluster ID 0 means "none" to callers. */
+    if (name.cluster_id == 0 || name.count > COUNT_MAX ||
+        strcmp(name_of(&name, canonical), object->name) != 0) {
         return SR_OK;
     }
     if (heartbeats->count < SR_HEARTBEATS_MAX) {
         heartbeats->list[heartbeats->count++] = name;
         return SR_OK;
     }
+    /* A cluster deletes only its own heartbeats, so the last ones of former clusters stay. The
+     * oldest is dropped, so that those cannot displace a running cluster's. */
     struct sr_heartbeat_name *oldest = &heartbeats->list[0];
     for (size_t i = 1; i < heartbeats->count; i++) {
         oldest = is_newer(oldest, &heartbeats->list[i]) ? &heartbeats->list[i] : oldest;
@@ -87,7 +104,9 @@ uint64_t sr_heartbeats_of(const struct sr_heartbeats *heartbeats, uint64_t clust
     return next;
 }
 
-/* The sum of those values, each of which only grows. */
+/* Sums that value over the other clusters. Each grows until COUNT_MAX, so a new heartbeat changes
+ * the sum. Only the last of each cluster counts, so that the deletion of an earlier one does not.
+ */
 uint64_t sr_heartbeats_except(const struct sr_heartbeats *heartbeats, uint64_t cluster_id)
 {
     uint64_t sum = 0;
@@ -106,13 +125,19 @@ static void describe(const Strongroom__Heartbeat *body, struct sr_heartbeat *hea
 {
     char when[SR_RFC3339_CHARS];
     heartbeat->time_ms = body->time_ms;
+    /* A restore waits for this long, so a forged value must not stall it. */
     heartbeat->timeout_ms = body->timeout_ms < SR_HEARTBEAT_TIMEOUT_MS_MAX
                                 ? body->timeout_ms
                                 : SR_HEARTBEAT_TIMEOUT_MS_MAX;
+    /* The revision shows what a takeover would lose. A cluster that runs in spite of a higher
+     * generation names it, because it may have writes which that one lacks. */
     heartbeat->backed_up_revision = body->backed_up_revision;
     if (sr_generation_is_valid(body->ignored)) {
+        /* A valid generation has no unknown fields, so the copy has no pointer into @body. */
         heartbeat->ignored = *body->ignored;
     }
+    /* Only a signature by one of these keys stops the cluster. They may have changed since the
+     * backup that a restore has. */
     struct sr_takeover_keys *keys = &heartbeat->takeover_keys;
     for (size_t i = 0; i < body->n_takeover_keys && i < SR_RECOVERY_KEYS_MAX; i++) {
         if (body->takeover_keys[i].len == SR_SIGNING_BYTES) {
@@ -138,14 +163,22 @@ static int download(struct sr_target *target, const struct sr_heartbeat_name *na
     size_t size = 0;
     int status =
         sr_target_get_bytes(target, name_of(name, text), OBJECT_BYTES_MAX, &file, &size, err);
+    /* An oversized object counts as malformed, so that a forged one cannot make the target seem
+     * unreadable. Its timeout stays 0, which means that silence shows nothing. */
     if (status != SR_LIMIT) {
         SR_TRY(status);
+        /* The message type is not recursive, so forged nesting cannot exhaust the stack. */
         body = strongroom__heartbeat__unpack(NULL, size, file);
     }
     ret->cluster_id = name->cluster_id;
     (void)snprintf(ret->text, sizeof(ret->text), "cluster %016" PRIx64, name->cluster_id);
     if (body != NULL) {
         describe(body, ret);
+    }
+    /* This name hides all later heartbeats until it is deleted, which its forger may have
+     * prevented. So silence after it shows nothing. */
+    if (name->count == COUNT_MAX) {
+        ret->timeout_ms = 0;
     }
     return SR_OK;
 }
@@ -155,14 +188,16 @@ static int read_newest(struct sr_target *target, uint64_t store_id, uint64_t clu
                        struct sr_heartbeats *ret, struct sr_heartbeat *ret_newest,
                        struct sr_err *err)
 {
-    int status = SR_NOT_FOUND; /* later heartbeats delete the one that was listed */
+    /* A running cluster may delete the listed heartbeat before it is downloaded, so list again. */
+    int status = SR_NOT_FOUND;
     for (unsigned attempt = 0; attempt < READ_ATTEMPTS && status == SR_NOT_FOUND; attempt++) {
         *ret_newest = (struct sr_heartbeat){0};
         SR_TRY(list(target, store_id, ret, err));
         const struct sr_heartbeat_name *newest = NULL;
         for (size_t i = 0; i < ret->count; i++) {
             const struct sr_heartbeat_name *name = &ret->list[i];
-            /* A copy of a target has the times of the copying, in any order. */
+            /* Within a cluster, the count decides. A copy of a target has the times of the copying,
+             * in any order. */
             bool is_last = name->count + 1 == sr_heartbeats_of(ret, name->cluster_id);
             bool is_wanted = is_last && (cluster_id == 0 || name->cluster_id == cluster_id);
             newest = is_wanted && (newest == NULL || is_newer(name, newest)) ? name : newest;
@@ -186,17 +221,22 @@ int sr_heartbeat_read_last(struct sr_target *target, const Strongroom__Generatio
     return read_newest(target, generation->store_id, generation->cluster_id, &heartbeats, ret, err);
 }
 
+/* A promotion of standbys cannot wait for a second listing, so it does compare clocks. A heartbeat
+ * from after their last contact with a leader shows that the cluster has outlived that contact.
+ * After its timeout, the next one is overdue, so the cluster may have failed since. One from the
+ * future is ignored, or a wrong clock would make a lost cluster seem to run until that time. */
 bool sr_heartbeat_is_recent(const struct sr_heartbeat *heartbeat, uint64_t contact_ms,
                             uint64_t now_ms)
 {
     return heartbeat->time_ms > contact_ms + CLEARLY_NEWER_MS &&
            heartbeat->time_ms + heartbeat->timeout_ms > now_ms &&
-           heartbeat->time_ms < now_ms + CLEARLY_NEWER_MS; /* otherwise the clocks prove nothing */
+           heartbeat->time_ms < now_ms + CLEARLY_NEWER_MS;
 }
 
 /* ---- Writing ---- */
 
-/* The last heartbeat stays until the next is stored, so every listing finds at least one. */
+/* The last heartbeat stays until the next is stored, so every listing finds at least one. Earlier
+ * ones are deleted first, because the new heartbeat must state whether that has failed. */
 int sr_heartbeat_write(struct sr_target *target, const Strongroom__Generation *generation,
                        const struct sr_heartbeats *heartbeats, Strongroom__Heartbeat body,
                        bool *is_paused, struct sr_err *err)
@@ -213,15 +253,30 @@ int sr_heartbeat_write(struct sr_target *target, const Strongroom__Generation *g
             is_stuck = status != SR_OK && status != SR_NOT_FOUND;
         }
     }
+    /* While deletions fail, for any reason, heartbeats would accumulate without limit, so they
+     * pause. Each call tries the deletion again, and resumes them if it succeeds. */
     if (is_stuck && *is_paused) {
         return SR_OK;
     }
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    /* The timeout 0 announces the pause. A takeover would otherwise take the silence for a cluster
+     * that is down. */
     body.timeout_ms = is_stuck ? 0 : body.timeout_ms;
     sr_message_append(&packed, &body.base);
-    /* Another member may be storing the same count. */
+    bool starts_again = next.count > COUNT_MAX;
+    next.count = starts_again ? 0 : next.count;
+    /* Another member may be storing the same count. Either object shows that the cluster is
+     * running, so replacing it is harmless. */
     SR_TRY(sr_target_put_bytes(target, name_of(&next, name), packed.data, packed.size,
                                &(struct sr_target_put_options){.replace = true}, err));
+    /* This follows the put, so that a failed announcement of the pause is repeated. */
     *is_paused = is_stuck;
+    /* Readers use the highest count, so the new heartbeat shows only once that one is gone. */
+    if (starts_again) {
+        struct sr_heartbeat_name highest = next;
+        highest.count = COUNT_MAX;
+        int status = sr_target_remove(target, name_of(&highest, name), err);
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
     return SR_OK;
 }

@@ -1,14 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Matches keys against retained patterns, legal holds, and purge markers.
+ *
+ * Compaction normally removes the versions that were replaced before the store's compact
+ * revision. A pattern of the policy, or a legal hold on a subject (a person's key prefix), fixes
+ * the compact revision of its keys at an earlier value. A purge marker raises it again. A marker
+ * is the tombstone of an internal key, and its create_revision is the bound up to which it
+ * purges.
+ *
+ * Each member removes versions at its own pace. So whether a version is readable is computed
+ * from replicated state, and never from whether it is still stored.
  */
 #include "storage/mvcc/history/retention.h"
 
+#include "proto/access_change.h"
 #include "proto/internal_key.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "proto/subjects.pb-c.h"
+#include "storage/encryption/curves.h"
 #include "storage/mvcc/store_internal.h"
 
 static int64_t smaller(int64_t a, int64_t b)
@@ -56,10 +67,15 @@ void sr_retention_close(struct sr_retention *retention)
 
 int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key)
 {
+    /* Internal keys, such as the markers themselves, are never retained, even if a pattern
+     * matches. */
     if (!sr_retains_any(retention) || sr_key_is_internal(key)) {
         return SR_NOT_RETAINED;
     }
     const Strongroom__V1__PolicyState *policy = retention.policy;
+    /* One hold suffices. A new hold inherits the revision of those that cover it, and a wider hold
+     * that is placed later cannot reach further back. So the innermost has the earliest
+     * revision. */
     const Strongroom__V1__LegalHold *hold = sr_hold_of(retention.holds, key);
     int64_t from = hold != NULL ? hold->revision : SR_NOT_RETAINED;
     for (size_t i = 0; i < policy->n_retained; i++) {
@@ -70,6 +86,8 @@ int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key)
     return from;
 }
 
+/* A search by time needs this, because compaction may have removed the event of the revision at
+ * which a retention began. */
 int64_t sr_retained_by_time(struct sr_retention retention, uint64_t time_ms)
 {
     int64_t latest = -1;
@@ -85,7 +103,10 @@ struct release {
     int64_t from;
 };
 
-/* The history of @keys was retained from @revision. */
+/* Notes that the history of @keys was retained from @revision, unless the new rules still retain
+ * all of it. Compaction must return to the earliest such revision. If @keys is a pattern, it is
+ * matched as if it were a key, so a star in a new rule matches its star. Reporting too much is
+ * safe, because compaction checks each key against the new rules. */
 static void note_release(struct release *release, struct sr_bytes keys, int64_t revision)
 {
     if (sr_retained_from(release->after, keys) > revision) {
@@ -101,6 +122,8 @@ static void note_released_hold(void *release, const Strongroom__V1__LegalHold *h
 int64_t sr_released_from(struct sr_retention before, struct sr_retention after)
 {
     struct release release = {after, SR_NOT_RETAINED};
+    /* Every flush calls this. Versions of the policy are immutable, and a change of a hold makes
+     * a new one, so equal pointers mean that nothing was released. */
     if (before.policy == NULL || before.policy == after.policy) {
         return release.from;
     }
@@ -114,25 +137,63 @@ int64_t sr_released_from(struct sr_retention before, struct sr_retention after)
 
 /* ---- Purge markers ---- */
 
-bool sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out)
+/* The key of a marker is the internal prefix, the kind, and the name. If that would reach the size
+ * limit of a key, the name is abbreviated to its start and its SHA-256. So a marker has exactly
+ * SR_KEY_BYTES_MAX bytes if and only if it is abbreviated. */
+#define MARKER_HEAD_BYTES (SR_INTERNAL_PREFIX_BYTES + 1)
+#define LONG_NAME_BYTES   (SR_KEY_BYTES_MAX - MARKER_HEAD_BYTES)
+#define NAME_START_BYTES  (LONG_NAME_BYTES - SR_SHA256_BYTES)
+
+void sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out)
 {
     sr_buf_append(out, SR_INTERNAL_PREFIX, SR_INTERNAL_PREFIX_BYTES);
     sr_buf_append_u8(out, (uint8_t)kind);
-    sr_buf_append(out, name.data, name.size);
-    return out->size <= SR_KEY_BYTES_MAX;
+    if (name.size < LONG_NAME_BYTES) {
+        sr_buf_append(out, name.data, name.size);
+        return;
+    }
+    uint8_t digest[SR_SHA256_BYTES];
+    sr_check(sr_sha256(name, digest, NULL) == SR_OK);
+    sr_buf_append(out, name.data, NAME_START_BYTES);
+    sr_buf_append(out, digest, sizeof(digest));
+}
+
+bool sr_purge_marker_covers(struct sr_bytes marker, struct sr_bytes key)
+{
+    /* The caller has taken @key from the marker's interval, which is exact unless the name is
+     * abbreviated. */
+    if (marker.size < SR_KEY_BYTES_MAX) {
+        return true;
+    }
+    /* The name is the key itself, or for a subject, one of its few prefixes that are long enough.
+     */
+    enum sr_purge_kind kind = marker.data[MARKER_HEAD_BYTES - 1];
+    for (size_t size = kind == SR_PURGE_KEY ? key.size : LONG_NAME_BYTES; size <= key.size;
+         size++) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf candidate = {0};
+        sr_purge_marker(kind, (struct sr_bytes){key.data, size}, &candidate);
+        if (sr_bytes_equal(sr_buf_bytes(&candidate), marker)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret)
 {
-    const size_t head = SR_INTERNAL_PREFIX_BYTES + 1;
+    const size_t head = MARKER_HEAD_BYTES;
     uint8_t kind = key.size > head && sr_key_is_internal(key) ? key.data[head - 1] : 0;
     if (kind != SR_PURGE_KEY && kind != SR_PURGE_SUBJECT) {
         return false;
     }
     ret->begin = (struct sr_bytes){key.data + head, key.size - head};
-    if (kind == SR_PURGE_SUBJECT) {
-        sr_buf_append(end, ret->begin.data, ret->begin.size - 1);
-        sr_buf_append_u8(end, '/' + 1);
+    /* For a single key, the end stays empty. */
+    bool is_abbreviated = key.size == SR_KEY_BYTES_MAX;
+    if (is_abbreviated) {
+        ret->begin.size = NAME_START_BYTES;
+    }
+    if (is_abbreviated || kind == SR_PURGE_SUBJECT) {
+        sr_append_prefix_end(ret->begin, end);
     }
     ret->end = sr_buf_bytes(end);
     return true;
@@ -144,10 +205,14 @@ static int find_marker(struct sr_view *view, enum sr_purge_kind kind, struct sr_
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
     struct sr_version marker;
-    if (name.size == 0 || !sr_purge_marker(kind, name, &key)) {
+    /* The key has no subject, and so no marker of that kind. */
+    if (name.size == 0) {
         return SR_OK;
     }
+    sr_purge_marker(kind, name, &key);
     int status = SR_OK;
+    /* An older marker can have a higher bound than a newer one. But no bound exceeds its
+     * marker's revision, which ends the search. */
     while (revision > *last &&
            (status = sr_view_get_any(view, sr_buf_bytes(&key), revision, &marker, err)) == SR_OK) {
         *last = larger(*last, marker.create_revision);
@@ -158,12 +223,17 @@ static int find_marker(struct sr_view *view, enum sr_purge_kind kind, struct sr_
 
 /* ---- Views ---- */
 
+/* The writer's view is that of apply. It must see the last command's changes, whether or not
+ * they are published. */
 static const void *message_for(const struct sr_view *view, enum sr_system_record_id id)
 {
     return view == view->store->writer ? sr_system_record_current(view->store, id)
                                        : sr_system_record_message(view->store, id);
 }
 
+/* A reader gets the published rules, which can be newer than its view. That is safe, because a new
+ * rule retains only history that was still readable when it was added, which an older view has
+ * too. */
 struct sr_retention sr_view_retention(const struct sr_view *view)
 {
     return view == view->store->writer
@@ -175,12 +245,15 @@ struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key)
 {
     SR_SHARED const Strongroom__ErasureState *erasure = message_for(view, SR_SYSTEM_ERASURE);
     size_t size = 0;
+    /* The first match decides, because apply rejects a subject pattern that overlaps another. */
     for (size_t i = 0; size == 0 && i < erasure->n_patterns; i++) {
         size = sr_subject_size(erasure->patterns[i]->text, key);
     }
     return (struct sr_bytes){key.data, size};
 }
 
+/* The upload of a blob stores this epoch, so that a later erasure of its subject ends the
+ * upload. */
 uint32_t sr_view_erased_epoch(struct sr_view *view, struct sr_bytes key)
 {
     struct sr_bytes prefix = sr_view_subject(view, key);
@@ -195,12 +268,15 @@ int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revisi
     return find_marker(view, SR_PURGE_KEY, key, revision, ret, err);
 }
 
-/* A marker is removed after the versions that it purges, so its absence reveals none. */
+/* Compaction removes a marker only after the versions that it purges. So a member that no longer
+ * finds the marker cannot expose any of them. */
 int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
                             struct sr_bytes key, int64_t *revision, struct sr_err *err)
 {
     int64_t from = sr_retained_from(retention, key);
     int64_t purged;
+    /* Otherwise the key has the store's compact revision. A marker counts only once that revision
+     * has reached it, and so could not raise it further. */
     if (from < *revision) {
         SR_TRY(sr_view_last_purge(view, key, *revision, &purged, err));
         *revision = purged > from ? purged : from;
@@ -212,6 +288,8 @@ int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64
                       struct sr_bytes key, const struct sr_version *version, struct sr_err *err)
 {
     struct sr_version newest;
+    /* Even a tombstone is kept at exactly the store's compact revision, because a watch can start
+     * there and must get that event. */
     if (version->mod_revision >= compact_revision) {
         return SR_OK;
     }
@@ -219,9 +297,13 @@ int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64
     if (version->mod_revision > compact_revision) {
         return SR_OK;
     }
+    /* A tombstone up to the key's compact revision is not needed. All older versions are removed
+     * too, so the key appears deleted without it. */
     if (version->tombstone) {
         return SR_NOT_FOUND;
     }
+    /* Of the remaining versions, only the one that is current at the key's compact revision is
+     * kept. The lookup must find at least @version itself, so finding nothing is corruption. */
     int status = sr_view_get_any(view, key, compact_revision, &newest, err);
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: in the log but not in the index",
@@ -244,7 +326,9 @@ int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revisi
     int64_t low = revision;
     int64_t high = sr_view_revision(view);
     *ret = (struct sr_version){0};
-    /* The first three probes decide the common cases. */
+    /* A view can only find the newest version up to a revision, hence the bisection. The first
+     * three probes decide the common cases: a version exactly at @revision, none after it, or
+     * only one. */
     for (int probes = 0; low <= high; probes++) {
         int64_t at = probes == 0 ? low : probes < 3 ? high : low + (high - low) / 2;
         struct sr_version version = {0};
@@ -261,13 +345,17 @@ int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revisi
     return SR_OK;
 }
 
-/* Returns a prefix of all @keys. */
+/* Returns a prefix of all @keys. A range can be read at a compacted revision only if all its keys
+ * are retained, or its result would silently lack some. A rule that matches this prefix proves
+ * that. */
 static struct sr_bytes prefix_of(const struct sr_interval *keys)
 {
     if (sr_interval_is_single(keys)) {
         return keys->begin;
     }
     size_t size = sr_interval_is_open_ended(keys) ? 0 : common_size(keys->begin, keys->end);
+    /* A request for the prefix "a/" has the end "a0". Its last byte differs, but belongs to the
+     * prefix. */
     bool ends_prefix = size < keys->begin.size && size + 1 == keys->end.size &&
                        keys->end.data[size] == keys->begin.data[size] + 1;
     return (struct sr_bytes){keys->begin.data, size + ends_prefix};
@@ -280,6 +368,7 @@ bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval 
         return false;
     }
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    /* No retention has the revisions that a restore has skipped. */
     return revision < sr_retained_from(retention, prefix_of(keys)) ||
            sr_timeline_skips(&view->state.timeline, revision);
 }

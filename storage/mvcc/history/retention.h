@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which versions a compaction removes (decision 0177). Each key has its own compact
- * revision:
+ * Some records must keep every version for years, while others, such as locks, must be
+ * compacted. The policy therefore names key patterns whose history is retained, and a legal hold
+ * does the same for one subject (a person's key prefix). A purge or an erasure removes such
+ * history nevertheless.
+ *
+ * This module decides which versions a compaction removes (decision 0177). Each key has its own
+ * compact revision:
  *
  *    the store's;
  *    or, if a retained pattern or a legal hold matches, the one from when that began;
  *    or, if it is later, the bound of a purge marker that the store's compact revision has reached.
  *
- * It never decreases, and depends only on replicated state. So members agree on what can be read,
- * however far each has removed versions. Any thread.
+ * Which versions remain readable depends only on replicated state. So members agree on what can be
+ * read, however far each has removed versions. Any thread.
+ *
+ * Retention starts at the compact revision of its time, because some members have already
+ * removed what is older. A purge marker is stored as a version, so that it also reaches backups.
  */
 #ifndef SR_STORAGE_MVCC_HISTORY_RETENTION_H
 #define SR_STORAGE_MVCC_HISTORY_RETENTION_H
@@ -18,6 +26,7 @@
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/system_record.h"
 
+/* It is above every revision, so the minimum with a compact revision needs no special case. */
 #define SR_NOT_RETAINED INT64_MAX
 
 /* The retained patterns and the legal holds as of one log entry. Zeroed, it retains nothing. */
@@ -26,7 +35,8 @@ struct sr_retention {
     struct sr_hold_set *holds;
 };
 
-/* Borrows from @record, which is a version of SR_SYSTEM_POLICY, or NULL. */
+/* Borrows from @record, which is a version of SR_SYSTEM_POLICY, or NULL. It takes no references, so
+ * the result must not be passed to sr_retention_close. */
 static inline struct sr_retention sr_retention_in(const struct sr_system_record *record)
 {
     return record != NULL ? (struct sr_retention){record->message, record->holds}
@@ -38,6 +48,7 @@ struct sr_retention sr_store_retention(struct sr_store *store);
 /* Releases the references in @retention, and zeroes it. */
 void sr_retention_close(struct sr_retention *retention);
 
+/* If this is false, compaction need not decrypt the name of each event to match it. */
 static inline bool sr_retains_any(struct sr_retention retention)
 {
     return retention.policy != NULL &&
@@ -48,53 +59,69 @@ static inline bool sr_retains_any(struct sr_retention retention)
  * or SR_NOT_RETAINED. */
 int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key);
 /* Returns the latest revision from which a pattern or hold that existed at @time_ms retains, or -1.
+ * A search by time needs this, because compaction may have removed the event of that revision.
  */
 int64_t sr_retained_by_time(struct sr_retention retention, uint64_t time_ms);
 /* Returns the first revision of the history that @before retains and @after does not, or
- * SR_NOT_RETAINED. */
+ * SR_NOT_RETAINED. Compaction has skipped that history, and must return to this revision. */
 int64_t sr_released_from(struct sr_retention before, struct sr_retention after);
 
 /* ---- Purge markers ----
  *
  * A marker is the tombstone of an internal key that names a record or a subject. Its
- * create_revision is its bound: the revision to which it compacts them. */
+ * create_revision is its bound: the revision to which it compacts them. A name that is too long for
+ * that key is abbreviated to its start and its hash. */
 
 enum sr_purge_kind { SR_PURGE_KEY = 'K', SR_PURGE_SUBJECT = 'P' };
 
-/* Sets the empty @out to the key of the marker for @name. False: that is too long. */
-bool sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out);
-/* Whether @key is a marker's. If so, @ret gets the purged keys, and borrows from @key and the empty
- * @end. */
+/* Sets the empty @out to the key of the marker for @name. */
+void sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out);
+/* Whether @key is a marker's. If so, @ret gets an interval that includes the purged keys, and
+ * borrows from @key and the empty @end. */
 bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret);
+/* Whether @marker purges @key, which is in its interval. The interval of an abbreviated name also
+ * has the keys of other names with the same start. */
+bool sr_purge_marker_covers(struct sr_bytes marker, struct sr_bytes key);
 
 /* ---- In a view. An error means that the store has failed. ---- */
 
-/* Returns references, for sr_retention_close. They may be newer than @view, which then has more
- * versions than it needs. */
+/* Returns references, for sr_retention_close. For a reader, they may be newer than @view. That is
+ * safe, because a new rule retains only history that was still readable when it was added. Apply's
+ * view gets the rules as of the last command, so that all members decide alike. */
 struct sr_retention sr_view_retention(const struct sr_view *view);
-/* Returns the prefix of @key that is its subject. It is empty if there is none. */
+/* Returns the prefix of @key that is its subject. It is empty if there is none. An erasure writes
+ * one marker for the entire subject, which a key finds by this prefix. */
 struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key);
-/* The epoch that the last erasure of the subject of @key started, or 0. */
+/* The epoch that the last erasure of the subject of @key started, or 0. The upload of a blob stores
+ * it, so that a later erasure ends the upload. */
 uint32_t sr_view_erased_epoch(struct sr_view *view, struct sr_bytes key);
 /* Sets @ret to the highest bound of the markers for @key or its subject up to @revision, or to -1.
+ * Pass the compact revision for the purges that are in effect, or INT64_MAX to include those that
+ * still wait for a compaction.
  */
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
                        struct sr_err *err);
 /* Replaces the store's compact revision in @revision by that of @key. */
 int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
                             struct sr_bytes key, int64_t *revision, struct sr_err *err);
-/* SR_NOT_FOUND, without @err: a compaction to @compact_revision removes @version. */
+/* SR_NOT_FOUND, without @err: a compaction to @compact_revision removes @version. A reader must
+ * then omit it even if this node still stores it. A snapshot passes the retention and the compact
+ * revision that it began with, so that all its views select the same versions. */
 int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64_t compact_revision,
                       struct sr_bytes key, const struct sr_version *version, struct sr_err *err);
 /* The same, with the retention and the compact revision of @view. */
 int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_err *err);
 /* Finds the oldest stored version of @key at or after @revision, by bisection. It is zeroed if
- * there is none. */
+ * there is none. @revision must be positive. The search charges @work, but completes even if that
+ * is exhausted. A view by itself finds only the newest version up to a revision. The collection of
+ * blobs, for example, needs this to learn whether a stored version still refers to a blob. */
 int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
                        struct sr_work *work, struct sr_version *ret, struct sr_err *err);
-/* As sr_view_lacks_revision, but false if all of @keys are retained. A read at a compacted revision
- * must then omit purged versions, by sr_view_check_retained. */
+/* As sr_view_lacks_revision, but false for a compacted revision if a pattern or hold retains the
+ * common prefix of @keys from there on. One rule must cover the entire range, or a read could
+ * silently lack some keys. The result stays true for a revision that a restore has skipped. A
+ * read at a compacted revision must omit purged versions, by sr_view_check_retained. */
 bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,
                            int64_t revision);
 

@@ -1,6 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads and writes index entries and their lists, in the memtables and in the table `entries`.
+ *
+ * An index finds records by a field of their values. There are three kinds of rows, which sort
+ * in this order:
+ *
+ *    1. A list has the names of one record's entries, so that they can be removed without its
+ *       old value. It also has marks, which show whether an index has indexed or skipped the
+ *       record. Marks are only counted.
+ *    2. An entry maps a name (index ID, kind, indexed value) to the key of a record.
+ *    3. A tombstone shows that a stored list is replaced, and contains its successor.
+ *
+ * Apply never deletes an entry. It only adds the new list and the new entries to the memtable. An
+ * entry is stale if the current list of its record lacks it. That list is the one in a memtable, or
+ * else the successor in a tombstone, or else the stored one.
+ *
+ * The flush deletes stale entries. Each deletion may dirty a page, which LMDB holds in memory
+ * until the commit. So after a limit, the flush only writes tombstones, and later flushes finish
+ * the work.
  */
 #include "storage/mvcc/index/entries.h"
 
@@ -9,10 +26,13 @@
 #include "storage/mvcc/lmdb/index_lookup.h"
 
 #define COUNTS_NAME "entries"
-/* The name of a list is this byte and the record's key. A longer key is cut, and gets a hash. */
+/* The name of a list is this byte and the record's key. A longer key is cut, and gets a hash.
+ * The name then fits into an LMDB key, and its size into the one byte that a tombstone has for
+ * it. */
 #define LIST_ID            0
 #define LIST_KEY_BYTES_MAX 200
-/* The name of a list's tombstone begins with this instead, and sorts last. */
+/* The name of a list's tombstone begins with this instead. It is above every index ID, so
+ * tombstones sort last, and one seek finds the deferred work. */
 #define TOMBSTONE_ID 254
 /* What a row adds to its name and value in the database, roughly. */
 #define ROW_OVERHEAD_BYTES 96
@@ -31,6 +51,7 @@ bool sr_entry_list_next(struct sr_reader *list, struct sr_bytes *ret_name)
         return false;
     }
     *ret_name = sr_read_bytes(list, sr_read_u8(list));
+    /* Lists are built by this node and authenticated, so only a bug can omit the ID or the kind. */
     sr_check(ret_name->size >= 2);
     return true;
 }
@@ -105,6 +126,8 @@ static MDB_val encrypt_name(const struct sr_lmdb *lmdb, struct sr_bytes name,
 int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes row,
                        struct sr_bytes encrypted, struct sr_buf *ret, struct sr_err *err)
 {
+    /* The size is not authenticated yet, and decides an allocation. The bound allows for a list
+     * with all entries and a mark for each index, each of up to 255 bytes after its size. */
     if (encrypted.size <= SR_ENCRYPTED_OVERHEAD_BYTES ||
         encrypted.size > (size_t)(SR_INDEX_ENTRIES_MAX + SR_INDEXES_MAX) * (UINT8_MAX + 1)) {
         return sr_err_set(err, SR_CORRUPT, "entries: invalid size of a row");
@@ -165,6 +188,7 @@ static int read_neighbor(struct sr_view *view, MDB_cursor *cursor, struct sr_byt
     }
     SR_TRY(sr_entries_decrypt(&view->decryptor, view->txn, bytes_of(row), bytes_of(value),
                               &ret->key, &view->err));
+    /* Drop the unused revision that encrypt_name has appended. */
     row.mv_size -= sizeof(int64_t);
     SR_TRY(
         sr_name_decrypt(lmdb->codec, (struct sr_bytes){0}, bytes_of(row), &ret->name, &view->err));
@@ -173,7 +197,9 @@ static int read_neighbor(struct sr_view *view, MDB_cursor *cursor, struct sr_byt
                : sr_err_set(&view->err, SR_CORRUPT, "entries: names are out of order");
 }
 
-/* Verifies both neighbors, for the reason in index_lookup.h. A failure is in view->err. */
+/* Reads the rows on both sides of @name, although only one is wanted. An altered name can
+ * misdirect LMDB's search, which would then hide an entry (index_lookup.h). A failure is in
+ * view->err. */
 static int seek_stored(struct sr_view *view, struct sr_bytes name, bool is_before,
                        struct sr_entry *ret)
 {
@@ -193,6 +219,8 @@ static int seek_stored(struct sr_view *view, struct sr_bytes name, bool is_befor
 
 static struct sr_memtable *rows_of(const struct sr_view *view, int table)
 {
+    /* The load is atomic because apply creates entry_rows on first use, while readers may already
+     * have the memtable. */
     return view->tables[table] != NULL ? atomic_load(&view->tables[table]->entry_rows) : NULL;
 }
 
@@ -229,6 +257,7 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
     if (seek_stored(view, name, is_before, ret) != SR_OK) {
         return sr_view_failed(view, err);
     }
+    /* The newest source comes last and wins, because a name can have moved to another record. */
     for (int table = SR_FROZEN; table >= SR_ACTIVE; table--) {
         if (rows_of(view, table) != NULL) {
             seek_recent(rows_of(view, table), view->entry_sequence, name, is_before, ret);
@@ -240,6 +269,8 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
     if (list == NULL) {
         SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
         SR_TRY(get_tombstone(view, sr_buf_bytes(&list_name), &tombstone, err));
+        /* Without a tombstone, the flush has deleted all stale entries of this record, so the
+         * stored list need not be read. */
         ret->is_stale = tombstone.size > 0 &&
                         !sr_entry_list_has(successor_in(&tombstone), sr_buf_bytes(&ret->name));
         return SR_OK;
@@ -271,12 +302,13 @@ int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *re
 
 uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_entry_kind kind)
 {
+    sr_check(kind == SR_ENTRY_INDEXED || kind == SR_ENTRY_SKIPPED);
     return atomic_load(&store->entries.counts[2 * (id - 1) + kind]);
 }
 
 uint64_t sr_entries_erased_ms(const struct sr_store *store)
 {
-    return atomic_load(&store->entries.counts[SR_ENTRY_COUNTS - 1]);
+    return atomic_load(&store->entries.erased_ms);
 }
 
 /* ---- Applying ---- */
@@ -292,6 +324,8 @@ static void add_row(struct sr_store *store, struct sr_bytes name, struct sr_byte
     if (active->entry_rows == NULL) {
         active->entry_rows = sr_memtable_new(store->hash_key);
     }
+    /* Entries also change without a new revision, as when an index is built. So views select
+     * them by a sequence number, which takes the place of the revision. */
     active->entry_sequence = ++store->entries.applied;
     sr_memtable_add(active->entry_rows, name, value,
                     &(struct sr_version){.mod_revision = active->entry_sequence,
@@ -300,6 +334,7 @@ static void add_row(struct sr_store *store, struct sr_bytes name, struct sr_byte
     active->version_bytes += row_bytes(name, value);
 }
 
+/* Each index, numbered from 1, has two counters: its indexed and its skipped records. */
 static _Atomic uint64_t *count_of(struct sr_store *store, struct sr_bytes mark)
 {
     return &store->entries.counts[2 * (mark.data[0] - 1) + mark.data[1]];
@@ -314,6 +349,9 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
     struct sr_bytes name = name_list(key, &buffer);
     struct sr_bytes old = {0};
+    /* Unlike get_stored, seek_stored verifies that a missing list is really absent. If corruption
+     * hid the old list, its marks would be counted twice. A tombstone exists only beside a stored
+     * list. */
     const struct sr_memtable_entry *recent = get_recent(writer, name);
     if (recent != NULL) {
         old = sr_memtable_value(recent);
@@ -323,15 +361,19 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
         SR_TRY(get_tombstone(writer, name, &tombstone, err));
         old = tombstone.size > 0 ? successor_in(&tombstone) : sr_buf_bytes(&stored.key);
     }
+    /* A put that changes no indexed value thus adds no rows to the flush. */
     if (sr_bytes_equal(old, list)) {
         return SR_OK;
     }
     add_row(store, name, list);
+    /* The caller's share of the database is charged for added rows, and is later refunded these
+     * bytes. */
     *freed_bytes += row_bytes(name, old);
     for (struct sr_reader at = sr_reader_of(old.data, old.size); next_missing(&at, list, &name);) {
         if (is_mark(name)) {
             --*count_of(store, name);
         } else {
+            /* The removal adds no row to the memtable, but the flush must still delete one. */
             store->active->entry_bytes += CHANGE_BYTES;
             *freed_bytes += row_bytes(name, key);
         }
@@ -346,33 +388,45 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     return SR_OK;
 }
 
-/* Deleted records and dropped indexes count too, because LMDB overwrites nothing. */
+/* Indexed values of an erased person stay in LMDB's pages until the data key is rotated, which
+ * the time of the first such erasure schedules. This applies if the database has ever had
+ * entries. Those of deleted records and dropped indexes count too, because LMDB does not wipe
+ * what it deletes. */
 void sr_entries_note_erasure(struct sr_store *store, struct sr_bytes subject, uint64_t wall_ms)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
     if ((store->entries.was_used || store->entries.applied > 0) &&
         sr_entries_erased_ms(store) == 0) {
-        store->entries.counts[SR_ENTRY_COUNTS - 1] = wall_ms;
-        /* A flush stores the counts only if it has a row. */
+        store->entries.erased_ms = wall_ms;
+        /* A flush stores the counts only if it has a row. This empty list has no other effect,
+         * because the subject's records are deleted. */
         add_row(store, name_list(subject, &name), (struct sr_bytes){0});
     }
 }
 
 /* ---- Flushing ---- */
 
+/* The row COUNTS_NAME of the table `meta`. Each field is a u64. */
+struct packed_counts {
+    uint8_t counts[SR_ENTRY_COUNTS][8];
+    uint8_t erased_ms[8];
+};
+
 int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
-    uint8_t packed[SR_ENTRY_COUNTS * 8];
+    struct packed_counts packed;
     size_t size = 0;
     int status = sr_meta_plaintext_size(&store->lmdb, txn, COUNTS_NAME, &size, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
-    SR_TRY(sr_meta_get_decrypted(&store->decryptor, txn, COUNTS_NAME, packed, sizeof(packed), err));
+    SR_TRY(sr_meta_get_decrypted(&store->decryptor, txn, COUNTS_NAME, (uint8_t *)&packed,
+                                 sizeof(packed), err));
     store->entries.was_used = true;
     for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
-        store->entries.counts[i] = sr_get_u64(packed + 8 * i);
+        store->entries.counts[i] = sr_get_u64(packed.counts[i]);
     }
+    store->entries.erased_ms = sr_get_u64(packed.erased_ms);
     return SR_OK;
 }
 
@@ -438,10 +492,16 @@ static int write_list(struct flush *flush, struct sr_bytes name, struct sr_bytes
     struct sr_bytes tombstone_name = name_tombstone(name, &buffer);
     SR_TRY(get_stored(&store->decryptor, flush->txn, name, &old, err));
     SR_TRY(get_stored(&store->decryptor, flush->txn, tombstone_name, &tombstone, err));
-    /* No row will name the entries that only an earlier successor had. */
+    /* The tombstone is about to be replaced. No row will then name the entries that only its
+     * successor had, so their deletion cannot be deferred. Those that the old list has too are
+     * handled with that list below. */
     SR_TRY(delete_entries(flush, name, successor_in(&tombstone), list, sr_buf_bytes(&old), err));
+    /* The old list stays, because it names the entries that are still to be deleted. The
+     * tombstone's value begins with the list's name, so it is not empty even if the successor is.
+     * write_row would take an empty value for a deletion. */
     if (old.size > 0 && flush->deletions.left == 0) {
         sr_buf_wipe(&tombstone);
+        /* Growing the buffer could leave copies of the plaintext that are not wiped. */
         sr_buf_reserve(&tombstone, 1 + name.size + list.size);
         sr_buf_append_u8(&tombstone, (uint8_t)name.size);
         sr_buf_append(&tombstone, name.data, name.size);
@@ -460,6 +520,8 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
     SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
+    /* Each list costs one unit, so that lists without entries cannot make the loop unbounded. Each
+     * round seeks the first tombstone again, because write_list has deleted the previous one. */
     for (;; sr_work_spend(&flush->deletions, 1)) {
         struct sr_idx_key buffer;
         MDB_val row =
@@ -469,6 +531,7 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
         int code = mdb_cursor_open(flush->txn, store->lmdb.entries, &cursor);
         code = code == 0 ? mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE) : code;
         mdb_cursor_close(cursor);
+        /* Tombstones sort last, so any row here is one. The flag requests another flush. */
         store->entries.has_deferred = code == 0;
         if (code != 0 || flush->deletions.left == 0) {
             return code == 0 || code == MDB_NOTFOUND ? SR_OK
@@ -478,6 +541,8 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
                                   &tombstone, err));
         struct sr_reader reader = sr_reader_of(tombstone.data, tombstone.size);
         struct sr_bytes name = sr_read_bytes(&reader, sr_read_u8(&reader));
+        /* The row is authentic, so if it is not a tombstone, corruption has misdirected the
+         * seek. */
         if (reader.failed || name.size < 2 || name.data[0] != LIST_ID) {
             return sr_err_set(err, SR_CORRUPT, "entries: names are out of order");
         }
@@ -485,6 +550,9 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
     }
 }
 
+/* Whether @entry is still current. A later change in the same memtable may have dropped it, and
+ * then no stored list would ever cause its deletion. @rows always has the record's list, because
+ * sr_entries_set adds it before the entries. */
 static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_entry *entry)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
@@ -501,6 +569,8 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
     if (rows == NULL) {
         return remove_deferred(&flush, err);
     }
+    /* LMDB has no history of entries. A view with an earlier sequence number that opens during
+     * this flush must start again, so this precedes the commit (view.c). */
     atomic_store(&store->entries.flushing, memtable->entry_sequence);
     /* Lists sort first, so an entry that moves to another record is deleted before it is put. */
     struct sr_memtable_cursor cursor;
@@ -513,11 +583,14 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
             SR_TRY(write_row(&store->lmdb, txn, sr_memtable_key(row), sr_memtable_value(row), err));
         }
     }
-    uint8_t packed[SR_ENTRY_COUNTS * 8];
+    struct packed_counts packed;
     for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
-        sr_put_u64(packed + 8 * i, memtable->entry_counts[i]);
+        /* These are the counts as of the freeze. The store's include later changes, which a replay
+         * of the Raft log would count again. */
+        sr_put_u64(packed.counts[i], memtable->entry_counts[i]);
     }
+    sr_put_u64(packed.erased_ms, memtable->entries_erased_ms);
     SR_TRY(remove_deferred(&flush, err));
     return sr_meta_put_encrypted(&store->lmdb, txn, COUNTS_NAME,
-                                 (struct sr_bytes){packed, sizeof(packed)}, err);
+                                 (struct sr_bytes){(const uint8_t *)&packed, sizeof(packed)}, err);
 }

@@ -5,6 +5,11 @@
  *    1. "format" is unencrypted. It names the file's owner and the data key of the key names.
  *    2. "check" is encrypted. It proves that the keyring is correct and "format" is unchanged.
  *    3. Only then is the index opened, because its order depends on the key.
+ *
+ * Both are values of the table `meta`. Key names are stored encrypted, and the index's
+ * comparator decrypts them. With a wrong key, it would order them inconsistently and silently
+ * corrupt the tree. Before any of this, our own reader checks the file's pages, because LMDB can
+ * crash on a corrupt one.
  */
 #include "storage/mvcc/lmdb/lmdb.h"
 
@@ -24,7 +29,12 @@
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/lmdb/pages.h"
 
-#define TABLES_MAX     16
+/* LMDB allocates this many handles in advance, and fails to open a further table. Eleven are in
+ * use. */
+#define TABLES_MAX 16
+/* The map only reserves address space. It is sized once, because resizing would unmap it under
+ * active readers. Sanitizers need much of the address space themselves. A write beyond the map
+ * fails with SR_NO_SPACE. */
 #define MAP_BYTES      ((size_t)1 << 43)
 #define MAP_BYTES_ASAN ((size_t)1 << 34)
 #define MAP_BYTES_MIN  ((size_t)1 << 31)
@@ -39,6 +49,7 @@
 _Static_assert(MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9,
                "Strongroom needs LMDB 0.9: pages.h reads its file format");
 
+/* LMDB passes no context to a comparator, and one process may have several stores. */
 static _Thread_local const struct sr_name_cipher *thread_codec;
 
 void sr_lmdb_enter(const struct sr_lmdb *lmdb)
@@ -47,7 +58,8 @@ void sr_lmdb_enter(const struct sr_lmdb *lmdb)
 }
 
 /* Prefetches a page, so that a binary search does not stall on memory at each step. LMDB has no
- * hook for entering a page, so the comparator detects it. */
+ * hook for entering a page, so the comparator detects it. In a search, its second argument is the
+ * key in the page. */
 static void prefetch_page(const uint8_t *inside)
 {
     static _Thread_local uintptr_t last;
@@ -65,7 +77,8 @@ static int idx_compare(const MDB_val *a, const MDB_val *b)
     return sr_name_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }
 
-/* Compares bytewise, like LMDB's default. */
+/* Compares bytewise, like LMDB's default. It exists to prefetch the page, and to decide most
+ * comparisons by the leading revision alone. */
 static int log_compare(const MDB_val *a, const MDB_val *b)
 {
     prefetch_page(b->mv_data);
@@ -83,7 +96,9 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
     case MDB_MAP_FULL:
         return sr_err_set(err, SR_NO_SPACE, "%s: %s", what, mdb_strerror(code));
     case MDB_PANIC:
-        /* A meta page was not written. Any cause but a shortage has already failed the store. */
+        /* LMDB rejects all transactions once the write of a meta page has failed. Any cause but a
+         * shortage, such as a full disk, has already failed the store, so this error is marked as a
+         * shortage. The node then restarts, and does not treat the disk as faulty. */
         (void)sr_err_set(err, SR_IO, "%s: %s", what, mdb_strerror(code));
         if (err != NULL) {
             err->is_shortage = true;
@@ -92,13 +107,17 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
     case MDB_INVALID:
+    /* Only a corrupt tree is deep enough to overflow the page stack of a cursor. */
     case MDB_CURSOR_FULL:
+    /* Callers handle the next two where they are expected. Here, the tables contradict the
+     * state. */
     case MDB_KEYEXIST:
     case MDB_NOTFOUND:
     case MDB_INCOMPATIBLE:
         return sr_err_set(err, SR_CORRUPT, "%s: %s", what, mdb_strerror(code));
     case MDB_VERSION_MISMATCH:
         return sr_err_set(err, SR_FORMAT, "%s: %s", what, mdb_strerror(code));
+    /* A slot becomes free when another reader ends, and this status does not fail the store. */
     case MDB_READERS_FULL:
         return sr_err_set(err, SR_LIMIT, "%s: %s", what, mdb_strerror(code));
     default:
@@ -108,7 +127,8 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
     }
 }
 
-/* Open the tables; @flags is MDB_CREATE or 0. */
+/* Opens the tables that every database has and whose order needs no key. @flags is MDB_CREATE only
+ * for a new database, so that a lost table is an error and is not replaced by an empty one. */
 static int open_tables(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
 {
     int status = mdb_dbi_open(txn, "meta", flags, &lmdb->meta);
@@ -151,6 +171,7 @@ int sr_lmdb_open_leases(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, stru
 /* The name cipher must exist, because LMDB compares names from here on. */
 static int open_idx(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
 {
+    sr_check(lmdb->codec != NULL);
     int status = mdb_dbi_open(txn, "idx", flags, &lmdb->idx);
 
     if (status == 0) {
@@ -166,8 +187,7 @@ static int open_idx(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct s
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "open index", err);
 }
 
-/* Opens the tables, or creates them if @empty. The index is opened last, because its order depends
- * on the name key, which must be verified first. */
+/* Opens the tables, or creates them if @empty. */
 static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
                         bool empty, struct sr_err *err)
 {
@@ -177,6 +197,9 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     SR_TRY(open_tables(lmdb, txn, flags, err));
     SR_TRY(empty ? sr_lmdb_format_write(lmdb, txn, options, &data_key_id, err)
                  : sr_lmdb_format_check(lmdb, txn, options, &features, &data_key_id, err));
+    /* The tables of the audit log and of leases are created on first use. The flags are
+     * authenticated, so a table that has been removed causes an error, and is not mistaken for one
+     * that was never created. */
     if ((features & SR_STORE_AUDIT) != 0) {
         SR_TRY(sr_audit_table_open(lmdb, txn, 0, err));
         atomic_store(&lmdb->has_audit, true);
@@ -195,7 +218,8 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     return open_idx(lmdb, txn, flags, err);
 }
 
-/* LMDB syncs its file but not the containing directory. */
+/* LMDB syncs its file but not the containing directory. A power failure could then lose a new
+ * database entirely. */
 static int sync_dir(const char *dir, struct sr_err *err)
 {
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -224,10 +248,15 @@ static int open_locked(const struct sr_store_options *options, struct sr_lmdb *l
     if (fd < 0) {
         return errno;
     }
+    /* LMDB opens its lock file by a fixed name, so a temporary symbolic link redirects it. */
     (void)snprintf(memory, sizeof(memory), "/proc/self/fd/%d", fd);
+    /* A crash may have left an earlier link, which would make symlink fail. */
     if ((unlink(lock) != 0 && errno != ENOENT) || symlink(memory, lock) != 0) {
         status = errno;
     } else {
+        /* MDB_NOTLS lets a thread have several read transactions, and lets views move between
+         * threads. Without MDB_NORDAHEAD, each uncached get would read many pages that it does
+         * not need. */
         status = mdb_env_open(lmdb->env, options->dir, MDB_NOTLS | MDB_NORDAHEAD, 0600);
         (void)unlink(lock);
     }
@@ -250,6 +279,9 @@ static int map_env(const struct sr_store_options *options, size_t map_bytes, str
         status = mdb_env_set_maxreaders(lmdb->env, READERS_MAX);
     }
     if (status == 0) {
+        /* A read-only open checks the files of a stopped node, and must not change its directory.
+         * With MDB_NOLOCK, LMDB creates no lock file. It then does not track readers, which is safe
+         * only while no process writes the file. */
         status = options->is_read_only
                      ? mdb_env_open(lmdb->env, options->dir,
                                     MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD, 0600)
@@ -264,7 +296,8 @@ static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb
     size_t map_bytes = options->map_bytes != 0 ? options->map_bytes : MAP_BYTES_DEFAULT;
     int status = map_env(options, map_bytes, lmdb);
 
-    /* The default exceeds the address space of some arm64 kernels, and of `ulimit -v`. */
+    /* The default exceeds the address space of some arm64 kernels, and of `ulimit -v`. A size that
+     * the caller has chosen is not reduced. LMDB requires a new handle after a failed open. */
     while (status == ENOMEM && options->map_bytes == 0 && map_bytes > MAP_BYTES_MIN) {
         mdb_env_close(lmdb->env);
         lmdb->env = NULL;
@@ -278,7 +311,8 @@ static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb
     if (status != 0) {
         return sr_lmdb_failed(status, "open database", err);
     }
-    /* Our longest key must fit. Every build of LMDB allows 511 bytes, except custom ones. */
+    /* Our longest key, an encrypted name and its revision of 8 bytes, must fit. Every build of LMDB
+     * allows 511 bytes, except custom ones. */
     if (mdb_env_get_maxkeysize(lmdb->env) < SR_ENCRYPTED_NAME_BYTES_MAX + 8) {
         return sr_err_set(err, SR_INTERNAL, "this LMDB build limits keys to %d bytes",
                           mdb_env_get_maxkeysize(lmdb->env));
@@ -286,7 +320,8 @@ static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb
     return SR_OK;
 }
 
-/* Whether nothing was ever committed to the file. */
+/* Whether nothing was ever committed to the file, which then has no tables. The mere existence of
+ * the file proves nothing, because a crash can precede the first commit. */
 static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_err *err)
 {
     MDB_stat stat;
@@ -297,17 +332,18 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
     }
     lmdb->page_bytes = stat.ms_psize;
     *ret = stat.ms_entries == 0;
+    /* A member that has lost its data must not start as if it were new. */
     return *ret && must_exist ? sr_err_set(err, SR_CORRUPT, "the database is unexpectedly empty")
                               : SR_OK;
 }
 
-/* Check the file before LMDB reads it. */
 static int check_pages(const struct sr_store_options *options, bool *ret_fully_checked,
                        struct sr_err *err)
 {
     int major = 0;
     int minor = 0;
 
+    /* The shared library may differ from the header that the static assertion has checked. */
     (void)mdb_version(&major, &minor, NULL);
     if (major != MDB_VERSION_MAJOR || minor != MDB_VERSION_MINOR) {
         return sr_err_set(err, SR_FORMAT,
@@ -332,16 +368,21 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
         return sr_lmdb_failed(code, "open database", err);
     }
     if (empty) {
+        /* This key comes first, because each row of `meta` is hashed with it into the table's
+         * digest. An existing database has the key in its value "state", which the caller loads. */
         sr_random_bytes(lmdb.digests.key, sizeof(lmdb.digests.key));
     }
     SR_TRY(open_content(&lmdb, txn, options, empty, err));
     if (empty) {
         SR_TRY(sr_meta_put_state(&lmdb, txn, initial, err));
     }
+    /* A read-only transaction is committed too, because an abort would close the table handles. */
     code = mdb_txn_commit(SR_TAKE(txn));
     if (code != 0) {
         return sr_lmdb_failed(code, "create database", err);
     }
+    /* Creating the database has stored the salt of this process's encryption key. This records that
+     * the salt is committed, so that the next transaction does not store it again. */
     sr_value_txn_end(&lmdb, true);
     if (empty) {
         SR_TRY(sync_dir(options->dir, err));
@@ -355,6 +396,8 @@ void sr_lmdb_close(struct sr_lmdb *lmdb)
     if (lmdb->env != NULL) {
         mdb_env_close(lmdb->env);
     }
+    /* The cipher is freed below. A later comparison on this thread without sr_lmdb_enter then fails
+     * the assertion, instead of reading freed memory. */
     if (thread_codec == lmdb->codec) {
         thread_codec = NULL;
     }

@@ -2,6 +2,16 @@
  *
  * Walks through one tree of LMDB's file, from left to right. Each page is checked before anything
  * in it is used: first its header, then its nodes, then their keys.
+ *
+ * LMDB trusts its pages, so a flipped bit can hide a key or crash the process. A tree is a B+
+ * tree: the nodes of a leaf are the rows, and those of a branch are child pages with separator
+ * keys. In a page's header, offset 10 has the flags, 12 the end of the node offsets, and 14 the
+ * start of the nodes (pages_impl.h).
+ *
+ * Keys and separators are checked as one ascending sequence, which proves that a search finds
+ * every key. A visitor can stop the walk with SR_AGAIN, and a later walk can resume at that key.
+ * The assertions on node_of hold because has_valid_nodes has accepted the same private copy of
+ * the page.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -11,6 +21,7 @@
 #include "storage/mvcc/lmdb/pages.h"
 #include "storage/mvcc/lmdb/pages_impl.h"
 
+/* LMDB's limit. It also protects the buffer walk.before. */
 #define KEY_BYTES_MAX 511u
 
 /* A walk through one tree, from left to right. */
@@ -18,7 +29,7 @@ struct walk {
     struct sr_page_file *file;
     const struct sr_page_tree *tree;
     const struct sr_pages_visitor *visitor; /* compare NULL: in any order */
-    uint8_t *pages;                         /* one per level */
+    uint8_t *pages;                         /* one per level: a branch outlives its children */
     uint64_t branch_pages;
     uint64_t leaf_pages;
     uint64_t overflow_pages;
@@ -54,7 +65,7 @@ static size_t count_of(const uint8_t *page)
 }
 
 /* Whether the header divides the page correctly: first the offsets, then free space, then the
- * nodes. */
+ * nodes. A page must have at least one node, because an empty tree has no pages. */
 static bool has_valid_header(size_t page_size, const uint8_t *page)
 {
     size_t lower = sr_page_u16(page + 12);
@@ -88,15 +99,23 @@ static inline bool node_of(size_t page_size, const uint8_t *page, size_t i, stru
         return false;
     }
     ret->data = node + NODE_HEADER + ret->key.size;
+    /* LMDB pads each node to an even size. */
     *ret_size = size + size % 2;
     return true;
 }
 
-/* Whether the nodes, stored contiguously at the end of the page, fill that space exactly, with no
- * two at the same offset. */
+/* Whether each node is within the page, and their sizes add up to the space for nodes. LMDB
+ * leaves no holes there, so this reveals a changed size or count.
+ *
+ * A changed offset can also name another node of the same size, which hides a row. So this also
+ * adds up end^2 - start^2 of each node. If each node ends where another starts, all terms but the
+ * outermost cancel. Unlike a comparison of keys, that needs no decryption, so every lookup can
+ * afford it. */
 static bool has_valid_nodes(size_t page_size, const uint8_t *page)
 {
+    size_t upper = sr_page_u16(page + 14);
     size_t total = 0;
+    size_t squares = 0;
 
     for (size_t i = 0; i < count_of(page); i++) {
         struct node node;
@@ -104,11 +123,15 @@ static bool has_valid_nodes(size_t page_size, const uint8_t *page)
         if (!node_of(page_size, page, i, &node, &size)) {
             return false;
         }
+        size_t start = sr_page_u16(page + PAGE_HEADER + 2 * i);
         total += size;
+        squares += size * (2 * start + size);
     }
-    return total == page_size - sr_page_u16(page + 14);
+    return total == page_size - upper && squares == page_size * page_size - upper * upper;
 }
 
+/* Readers use this without a walk, for leaves that startup has skipped or that became corrupt
+ * later. Pages are aligned in LMDB's map, so rounding the address down finds the header. */
 bool sr_pages_leaf_is_intact(const void *inside, size_t page_bytes)
 {
     const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
@@ -119,10 +142,13 @@ bool sr_pages_leaf_is_intact(const void *inside, size_t page_bytes)
 
 /* ---- Order ---- */
 
+/* The keys of the log table are unencrypted, so its reader can afford to check their order too. A
+ * key that is out of order could hide an event from a search. */
 bool sr_pages_leaf_ascends(const void *inside, size_t page_bytes)
 {
     const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
     bool ascends = sr_pages_leaf_is_intact(inside, page_bytes);
+    /* The first key is compared with an empty one, which precedes every valid key. */
     struct node node = {0};
     size_t size;
 
@@ -143,15 +169,20 @@ static int compare_keys(const struct walk *walk, struct sr_bytes key)
 
 static int check_order(struct walk *walk, struct sr_bytes key, bool separator, struct sr_err *err)
 {
+    /* Encrypted names cannot be compared before their encryption key is available. A later walk
+     * checks their order. */
     if (walk->visitor->compare == NULL) {
         return SR_OK;
     }
     if (walk->has_before) {
         int order = compare_keys(walk, key);
+        /* Only the first key of a child may equal its predecessor, which is the child's
+         * separator. */
         if (order > 0 || (order == 0 && (separator || !walk->is_separator))) {
             return sr_err_set(err, SR_CORRUPT, "keys are not in order");
         }
     }
+    /* The key is copied, because the next page of this level overwrites its buffer. */
     memcpy(walk->before, key.data, key.size);
     walk->before_size = key.size;
     walk->has_before = true;
@@ -164,7 +195,9 @@ static int compare_to_start(const struct walk *walk, struct sr_bytes key)
     return walk->visitor->compare(walk->visitor->arg, key, walk->visitor->from);
 }
 
-/* Whether all keys below child @i of the branch @page come before the start of the walk. */
+/* Whether all keys below child @i of the branch @page come before the start of the walk, so that a
+ * resumed walk need not read them again. They are strictly less than the next separator, which may
+ * therefore equal the start. The last child has no such bound in this page. */
 static bool is_before_start(const struct walk *walk, const uint8_t *page, size_t i)
 {
     struct node next;
@@ -182,6 +215,8 @@ static bool is_before_start(const struct walk *walk, const uint8_t *page, size_t
 static int walk_entry(struct walk *walk, const struct node *node, struct sr_err *err)
 {
     struct sr_bytes value = {node->data, node->data_size};
+    /* Only the main tree, which lists the tables, has nodes that describe trees. Any further flag
+     * would make LMDB interpret the value differently. LMDB stores no empty keys. */
     unsigned kind = walk->tree == &walk->file->main ? NODE_TREE : 0;
     uint64_t pages = 0;
 
@@ -191,6 +226,9 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
     }
     SR_TRY(check_order(walk, node->key, false, err));
     walk->seeking = walk->seeking && compare_to_start(walk, node->key) < 0;
+    /* Rows outside the requested range belong to another walk, which reads their values. Their
+     * order is checked first, because a misplaced key could move the start or the end of this
+     * one. */
     if (walk->seeking || walk->stopped) {
         return SR_OK;
     }
@@ -225,6 +263,8 @@ static int walk_leaf(struct walk *walk, const uint8_t *page, struct sr_err *err)
 static int walk_branch(struct walk *walk, const uint8_t *page, unsigned level, struct sr_err *err)
 {
     walk->branch_pages++;
+    /* LMDB never commits such a branch, and a search that meets one in a table aborts the
+     * process. */
     if (count_of(page) < 2) {
         return sr_err_set(err, SR_CORRUPT, "branch page has only one child");
     }
@@ -245,6 +285,8 @@ static int walk_branch(struct walk *walk, const uint8_t *page, unsigned level, s
 static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct sr_err *err)
 {
     uint8_t *page = walk->pages + (size_t)level * walk->file->page_size;
+    /* All leaves are at the same depth. Deriving the type from the level, and not from the page,
+     * bounds the recursion. */
     bool leaf = level + 1 == walk->tree->depth;
     SR_TRY_PREFIX(sr_page_read(walk->file, number, page, err), err, "page %" PRIu64, number);
 
@@ -273,10 +315,14 @@ static void walk_close(struct walk *walk)
 int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
                       const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err)
 {
+    sr_check(file->used != NULL); /* the meta page is loaded first */
+    sr_check(visitor->from.size == 0 || visitor->compare != NULL);
     SR_AUTO(walk_close)
     struct walk walk = {
         .file = file, .tree = tree, .visitor = visitor, .seeking = visitor->from.size > 0};
 
+    /* The depth comes from the file, and determines the allocation and the recursion below. The
+     * walk needs one page for each level; the additional one is never used. */
     if ((tree->root == PAGE_NONE) != (tree->depth == 0) || tree->depth > DEPTH_MAX) {
         return sr_err_set(err, SR_CORRUPT, "table %s: invalid depth %u", name, tree->depth);
     }
@@ -284,6 +330,7 @@ int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree
     if (tree->depth > 0) {
         SR_TRY_PREFIX(walk_page(&walk, tree->root, 0, err), err, "table %s", name);
     }
+    /* The stored counts reveal lost rows, but only a complete walk can be compared with them. */
     if (visitor->from.size == 0 && !walk.stopped && !counts_agree(&walk)) {
         return sr_err_set(err, SR_CORRUPT,
                           "table %s: found %" PRIu64 " entries instead of %" PRIu64, name,

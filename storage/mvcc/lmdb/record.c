@@ -1,23 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks keys, headers and records of the tables idx and log. Everything read from LMDB
- * is checked before it is used.
+ * Packs and unpacks keys, headers and records of the tables idx and log. LMDB has no checksums, so
+ * a row is untrusted until decryption has authenticated it.
+ *
+ * Each version of a key has a header (its metadata) in `idx`, and a record in `log`. The record
+ * has the encrypted name, the links of a long name (its leading parts), and one ciphertext of
+ * the value, the header, and padding. It is encrypted as a whole, and then split into rows
+ * called chunks. A larger row would need consecutive overflow pages, which LMDB is slow to find
+ * in a long free list.
  */
 #include "storage/mvcc/lmdb/record.h"
 
 #include "base/check.h"
 #include "storage/encryption/padding.h"
 
-#define AAD_BYTES     (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
-#define PADDING_START 0x80 /* then zeros, as in ISO/IEC 7816-4 */
+#define AAD_BYTES (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
+/* Padding is this byte and then zeros, as in ISO/IEC 7816-4, so it needs no stored length. */
+#define PADDING_START 0x80
 
 /* What LMDB needs for a leaf, and for each chunk in it: a node header, a key, and an offset. */
 #define LEAF_HEADER_BYTES    16
 #define CHUNK_OVERHEAD_BYTES (8 + SR_LOG_KEY_BYTES + 2)
-/* Only the last chunk of a record is smaller. */
+/* Only the last chunk of a record is smaller. The first one thus has the entire encrypted name,
+ * so compaction can read that without joining chunks. */
 #define CHUNK_BYTES_MIN 512
 
 _Static_assert(2 + SR_ENCRYPTED_NAME_BYTES_MAX <= CHUNK_BYTES_MIN, "the first chunk has the name");
+/* Each link holds more than 400 bytes of a key. */
 _Static_assert(SR_KEY_BYTES_MAX / 400 <= UINT8_MAX, "a byte holds the number of a key's links");
 
 int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
@@ -31,6 +40,8 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
         val->mv_size > SR_IDX_KEY_BYTES || encrypted_name_size % SR_NAME_BLOCK_BYTES != 0) {
         return sr_err_set(err, SR_CORRUPT, "index: invalid key size %zu", val->mv_size);
     }
+    /* The revision is inverted, so that the newest version of a name sorts first. Revisions are
+     * positive and signed. Callers use the others only as positions to seek to. */
     revision = ~sr_get_u64(data + encrypted_name_size);
     if (revision == 0 || revision > INT64_MAX) {
         return sr_err_set(err, SR_CORRUPT, "index: key has an invalid revision");
@@ -42,7 +53,11 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
 
 /* ---- Both tables ---- */
 
-/* Builds the associated data for @table ('i' or 'l'): name, revision, and for the log, sub. */
+/* Builds the associated data for @table ('i' or 'l'): name, revision, and for the log, sub. This
+ * keeps a ciphertext from being moved to another key, revision, or table. The index omits sub,
+ * because its reader learns that only from the decrypted header. Links are omitted, because each
+ * part of a long name contains a hash of the link before it, so an authentic last part
+ * authenticates them all. */
 static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_bytes encrypted_name,
                               const struct sr_version *version)
 {
@@ -110,6 +125,8 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     struct sr_buf links = {0};
     struct sr_bytes name = {bytes, sr_name_encrypt_links(lmdb->codec, key, &links, bytes)};
 
+    /* The header follows the value, so that a reader can decrypt into its result and cut off the
+     * rest. The padding hides the exact size, which would give away a short value. */
     sr_buf_append(value, header, sr_header_pack_record(header, version));
     sr_buf_append_u8(value, PADDING_START);
     size_t zeros = sr_padded_size(value->size) - value->size;
@@ -117,6 +134,8 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     sr_buf_clear(out);
     sr_buf_append_u8(out, (uint8_t)(name.size / SR_NAME_BLOCK_BYTES));
     sr_buf_append(out, name.data, name.size);
+    /* The encrypted name is only the last part of a long key. A reader of the log needs the links
+     * to recover the whole key without the index. */
     if (links.size > 0) {
         out->data[0] |= SR_LINKS_BIT;
         sr_buf_append_u8(out, (uint8_t)(links.size / SR_LINK_BYTES));
@@ -136,7 +155,9 @@ static size_t leaves_of(MDB_cursor *cursor)
 }
 
 /* LMDB never revisits a leaf when it appends, so a chunk that does not fit into the last one is
- * shortened to fill it. A wrong estimate of the free space lasts only until the next leaf. */
+ * shortened to fill it. The estimate of the free space can be wrong after a restart, an abort, or a
+ * compaction. That only wastes space until the next leaf, because readers do not depend on where a
+ * record is cut. */
 int sr_record_append(struct sr_lmdb *lmdb, MDB_cursor *cursor, const struct sr_version *version,
                      struct sr_bytes record, struct sr_err *err)
 {
@@ -152,12 +173,18 @@ int sr_record_append(struct sr_lmdb *lmdb, MDB_cursor *cursor, const struct sr_v
         }
         MDB_val key = {sizeof(bytes), bytes};
         MDB_val data = sr_lmdb_val((struct sr_bytes){record.data + at, size});
+        /* LMDB does not report the free space of a leaf, but a higher count shows that it began
+         * a new one. */
         size_t leaves = leaves_of(cursor);
+        /* The chunk number suffices for 32 MiB, far more than a request can have. With MDB_APPEND,
+         * LMDB starts a new leaf instead of splitting the last one, and rejects a key that is out
+         * of order. */
         sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
         int status = mdb_cursor_put(cursor, &key, &data, MDB_APPEND);
         if (status != 0) {
             return sr_lmdb_failed(status, "write log", err);
         }
+        /* LMDB pads each node to an even size. */
         size_t used = CHUNK_OVERHEAD_BYTES + size + size % 2;
         space = leaves_of(cursor) > leaves ? lmdb->page_bytes - LEAF_HEADER_BYTES : space;
         lmdb->log_free_bytes = space > used ? space - used : 0;
@@ -174,6 +201,7 @@ static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted
 
     *ret_encrypted_name = sr_read_bytes(reader, size);
     size_t links = (first & SR_LINKS_BIT) != 0 ? sr_read_u8(reader) : 0;
+    /* These bytes are not authenticated yet. A longer name would fail the assertion in aad_of. */
     if (size > SR_ENCRYPTED_NAME_BYTES_MAX || (links == 0 && (first & SR_LINKS_BIT) != 0)) {
         reader->failed = true;
     }
@@ -193,6 +221,8 @@ bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name)
     return !reader.failed;
 }
 
+/* Compaction needs the links to recover a long name and to delete their index rows. This reads only
+ * the chunks that have links, and does not decrypt the value. */
 int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct sr_buf *links,
                     struct sr_err *err)
 {
@@ -210,6 +240,7 @@ int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct
         }
         sr_buf_append(links, reader.data + reader.offset, sr_reader_left(&reader));
     }
+    /* The last chunk that was read may continue with the value. */
     links->size = size;
     return SR_OK;
 }
@@ -237,17 +268,22 @@ int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct
                                   aad_of(aad, 'l', record->encrypted_name, version),
                                   record->encrypted, plain, err);
 
+    /* The caller sees none of these bytes until they are authenticated and parsed. */
     value->size = before;
     SR_TRY_PREFIX(status, err, "record of revision %lld", (long long)version->mod_revision);
     while (size > 0 && plain[size - 1] == 0) {
         size--;
     }
+    /* Invalid padding yields the size 0, which the parser of the header rejects. */
     size = size > 0 && plain[size - 1] == PADDING_START ? size - 1 : 0;
     status = sr_header_unpack_record((struct sr_bytes){plain, size}, version, err);
     value->size += status == SR_OK ? version->value_size : 0;
     return status;
 }
 
+/* A record does not store its size, so this must mirror the layout in sr_record_encrypt. Only the
+ * number of links comes from @first, because the index lacks it. It is not validated here; a read
+ * with a wrong size fails the checks of its chunks or its authentication. */
 size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
                        const struct sr_version *version)
 {
@@ -287,7 +323,7 @@ static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t
            memcmp(key.mv_data, bytes, sizeof(bytes)) == 0;
 }
 
-/* Joins the chunks of a record. A single chunk is used in place. */
+/* Joins the chunks of a record. A single chunk is used in place, which saves a copy. */
 static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
                        size_t encrypted_name_size, const struct sr_version *version,
                        struct sr_buf *scratch, MDB_val *ret, struct sr_err *err)
@@ -296,6 +332,8 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
 
     sr_buf_clear(scratch);
     for (size_t chunk = 0; chunk == 0 || scratch->size < size; chunk++) {
+        /* A step is cheaper than a search, but for a random get, it could read an unrelated
+         * page. */
         bool may_be_next = chunk > 0 || sr_read_ahead_is_sequential(&decryptor->log_ahead);
         if (!may_be_next || !is_next(cursor, version, chunk, ret)) {
             SR_TRY(sr_record_find_chunk(cursor, version, chunk, ret, err));
@@ -303,6 +341,8 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
         sr_read_ahead(&decryptor->log_ahead, ret->mv_data, decryptor->lmdb->page_bytes);
         size = chunk == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
         size_t left = size - scratch->size;
+        /* This leaf has not been checked, so the size may be corrupt. Accept only what
+         * sr_record_append can have written, before any bytes are copied. */
         if (ret->mv_size > left || ret->mv_size > SR_RECORD_CHUNK_BYTES ||
             (ret->mv_size < left && ret->mv_size < CHUNK_BYTES_MIN)) {
             return sr_err_set(err, SR_CORRUPT,
@@ -318,11 +358,13 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     return SR_OK;
 }
 
+/* The revision and sub are not compared, because the decryption has authenticated them. */
 static bool headers_agree(const struct sr_version *a, const struct sr_version *b)
 {
     return a->create_revision == b->create_revision && a->version == b->version &&
            a->lease == b->lease && a->time_ms == b->time_ms && a->value_size == b->value_size &&
-           a->tombstone == b->tombstone && a->plain_size == b->plain_size;
+           a->tombstone == b->tombstone && a->encrypted == b->encrypted &&
+           a->plain_size == b->plain_size;
 }
 
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
@@ -335,11 +377,15 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     MDB_val stored;
     SR_TRY(join_chunks(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err));
     SR_TRY(sr_record_split(&stored, revision, &record, err));
+    /* Decryption authenticates the name in the record itself, so it would also succeed for the
+     * record of another key. */
     if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: record belongs to a different key",
                           revision);
     }
     SR_TRY(sr_record_decrypt(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err));
+    /* The caller combines the index's header with this value, so the two must describe the same
+     * version. */
     if (!headers_agree(&found, version)) {
         value->size -= found.value_size;
         return sr_err_set(err, SR_CORRUPT, "record of revision %lld: index and log differ",

@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Indexes entries by key in a hash table, in key order in a tree, and by revision in a log. One
- * writer adds entries while any thread reads: the writer completes an entry and then stores the
+ * Implements the memtable, which holds recent versions of keys until they are flushed to LMDB.
+ * Gets need a version by its key, ranges need the keys in order, and watches and the flush need
+ * the versions in the order of their revisions.
+ *
+ * So it indexes entries by key in a hash table, in key order in a tree, and by revision in a log.
+ * One writer adds entries while any thread reads: the writer completes an entry and then stores the
  * pointer to it (release), and readers load that pointer (acquire).
+ *
+ * Nothing is freed before the whole table is, so a pointer that a reader has loaded stays valid.
+ * Only the tree needs a lock, because an insertion moves the keys within its nodes.
  */
 #include "storage/mvcc/memtable/memtable.h"
 
@@ -52,6 +59,8 @@ static const struct sr_memtable_entry *slot_at(const struct sr_memtable_slot *sl
         slot == NULL ? NULL : atomic_load_explicit(&slot->newest, memory_order_acquire);
 
     while (entry != NULL && entry->version.mod_revision > revision) {
+        /* A jump is safe only if its target is still too new. Otherwise it might skip the
+         * result. */
         bool jumps = entry->jump != NULL && entry->jump->version.mod_revision > revision;
         entry = jumps ? entry->jump : entry->older;
     }
@@ -60,7 +69,9 @@ static const struct sr_memtable_entry *slot_at(const struct sr_memtable_slot *sl
 
 /* ---- The log: entries in the order in which they were added, for the flush and watchers ---- */
 
-/* Entries between samples, which let readers seek in the log. */
+/* Entries between samples, which let readers seek in the log. Entries are linked only forward, so
+ * without samples, each seek would start at the oldest one. The interval affects only speed and
+ * memory. */
 #define SAMPLE_INTERVAL 16
 
 /* A position in the log. */
@@ -78,7 +89,6 @@ static void add_sample(struct sr_memtable_index *index, struct sr_memtable_entry
     atomic_store_explicit(&index->newest_sample, sample, memory_order_release);
 }
 
-/* Whether @entry comes before (@revision, @sub). */
 static bool is_before(const struct sr_memtable_entry *entry, int64_t revision, uint32_t sub)
 {
     const struct sr_version *version = &entry->version;
@@ -112,6 +122,7 @@ const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtab
     if (sample == NULL) {
         return NULL;
     }
+    /* The search starts at the newest sample, because most watchers are close to the end. */
     while (sample->previous != NULL && !is_before(sample->entry, revision, sub)) {
         sample = sample->previous;
     }
@@ -125,7 +136,7 @@ const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtab
 
 /* An insert-only B+ tree. To avoid a cache miss per comparison, a node stores eight bytes of each
  * key: the first that can differ within that node (Graefe, Modern B-Tree Techniques, 3.4 and 3.5).
- */
+ * A node has as many keys as a cursor, which must be able to copy an entire leaf. */
 #define FANOUT     SR_MEMTABLE_CURSOR_KEYS
 #define LINE_BYTES 64
 
@@ -141,7 +152,9 @@ struct sr_memtable_node {
     struct sr_memtable_node *children[];         /* a leaf has none */
 };
 
-static const struct sr_memtable_slot lowest; /* the empty key */
+/* The empty key. It is the lower bound of the leftmost nodes, so every key belongs to some
+ * child. */
+static const struct sr_memtable_slot lowest;
 
 /* Eight bytes of @key from @at on, padded with zeros. Of two keys that agree before @at, the one
  * with the smaller head is smaller. */
@@ -165,6 +178,8 @@ static size_t rank_of(const struct sr_memtable_node *node, struct sr_bytes key, 
     size_t low = 0;
     size_t high = 0;
 
+    /* The heads narrow the range without reading any key. Only keys with an equal head are
+     * compared in full. */
     for (size_t i = 0; i < node->count; i++) {
         low += node->heads[i] < head;
         high += node->heads[i] <= head;
@@ -222,7 +237,9 @@ static void insert(struct sr_memtable_node *node, const struct sr_memtable_slot 
     }
 }
 
-/* Extends the shared prefix after the bounds of @node have narrowed, and updates the heads. */
+/* Extends the shared prefix after the bounds of @node have narrowed, and updates the heads. The
+ * prefix comes from the bounds and not from the present keys, so it also holds for every key
+ * that is inserted or sought later. */
 static void narrow(struct sr_memtable_node *node)
 {
     const struct sr_memtable_slot *low = node->low;
@@ -268,6 +285,7 @@ static void tree_insert(struct sr_memtable_index *index, const struct sr_memtabl
 {
     pthread_mutex_lock(&index->tree_mutex);
     struct sr_memtable_node *node = index->root != NULL ? index->root : node_new(index, true);
+    /* A split needs a parent, so a full root gets one here, and the loop below splits it. */
     if (node->count == FANOUT) {
         struct sr_memtable_node *root = node_new(index, false);
         insert(root, &lowest, node);
@@ -276,6 +294,8 @@ static void tree_insert(struct sr_memtable_index *index, const struct sr_memtabl
     index->root = node;
     while (!node->is_leaf) {
         struct sr_memtable_node *child = child_for(node, slot_key(slot));
+        /* After a split, the loop chooses the child again, as the key may belong to the new
+         * half. */
         if (child->count == FANOUT) {
             split(index, node, child);
         } else {
@@ -301,10 +321,15 @@ void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtabl
         node = child_for(node, key);
     }
     size_t at = node == NULL ? 0 : rank_of(node, key, above);
+    /* An empty copy would mean the end of the table, so continue with the next leaf. One step is
+     * enough, because no leaf is empty. */
     if (node != NULL && at == node->count) {
         node = node->next;
         at = 0;
     }
+    /* The writer may change the leaf once the lock is released, so the cursor gets a copy. The copy
+     * misses keys that are added later, but their versions are either too new for the reader, or
+     * copies of ones that its other tables have. */
     for (; node != NULL && at < node->count; at++) {
         cursor->keys[cursor->count++] = node->keys[at];
     }
@@ -317,11 +342,14 @@ const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *curs
     const struct sr_memtable_entry *entry = NULL;
 
     while (entry == NULL && cursor->count > 0) {
+        /* The leaf may have been split since it was copied, so the next one is found by key. */
         if (cursor->at == cursor->count) {
             sr_memtable_seek(cursor, cursor->memtable, slot_key(cursor->keys[cursor->count - 1]),
                              true);
             continue;
         }
+        /* Slots are prefetched further ahead than entries, because a slot has its entry's
+         * address. */
         if (cursor->at + 1 < cursor->count) {
             sr_memtable_prefetch(atomic_load(&cursor->keys[cursor->at + 1]->newest));
         }
@@ -340,6 +368,9 @@ const struct sr_memtable_entry *sr_memtable_before(const struct sr_memtable *mem
         pthread_mutex_lock(&memtable->index->tree_mutex);
         const struct sr_memtable_node *node = memtable->index->root;
         while (node != NULL && !node->is_leaf) {
+            /* Unlike child_for, this skips a child that starts exactly at @key, because that has no
+             * smaller key. @key is not empty, so it is above `lowest`, and the rank is at least
+             * 1. */
             node = node->children[rank_of(node, key, false) - 1];
         }
         size_t below = node == NULL ? 0 : rank_of(node, key, false);
@@ -349,6 +380,7 @@ const struct sr_memtable_entry *sr_memtable_before(const struct sr_memtable *mem
         if (slot == NULL || entry != NULL) {
             return entry;
         }
+        /* All versions of this key are too new, so continue with the key before it. */
         key = slot_key(slot);
     }
 }
@@ -356,14 +388,19 @@ const struct sr_memtable_entry *sr_memtable_before(const struct sr_memtable *mem
 /* ---- The memtable ---- */
 
 #define PREFETCH_KEYS_MAX 16
-#define BUCKETS           ((size_t)262144)
-#define BUCKET_BYTES      (BUCKETS * sizeof(uint64_t))
+/* The hash table is never resized, so readers need no lock for it. The buckets fill one huge page,
+ * which the next table can reuse, and outnumber the entries of a full index buffer. More keys only
+ * make the chains longer. */
+#define BUCKETS      ((size_t)262144)
+#define BUCKET_BYTES (BUCKETS * sizeof(uint64_t))
 /* A bucket is the address of its first slot, and above that a bit for each of its keys, chosen by
  * the hash. So the search for a key that is not there seldom reads a slot. */
 #define ADDRESS_BITS 48
-/* With fewer entries, the buckets are not worth clearing for the next table. */
+/* With fewer entries, the buckets are not worth clearing for the next table. They hold no
+ * plaintext, and so can be unmapped without wiping. */
 #define REUSED_ENTRIES_MIN 4096
-#define HEADER_BYTES       offsetof(struct sr_memtable_entry, value)
+/* An entry without a value is allocated only up to that field. */
+#define HEADER_BYTES offsetof(struct sr_memtable_entry, value)
 
 struct sr_memtable *sr_memtable_new(const uint8_t hash_key[16])
 {
@@ -385,6 +422,9 @@ void sr_memtable_ref(struct sr_memtable *memtable)
     sr_check(before > 0);
 }
 
+/* The decrement has both orders, so that all reads of other threads precede the wiping by the last
+ * one. Request IDs, lease changes, control rows, and system records are not released here. No
+ * reader needs them, so the flush or the closing of the store does that earlier. */
 void sr_memtable_unref(struct sr_memtable *memtable)
 {
     if (memtable == NULL ||
@@ -409,11 +449,14 @@ void sr_memtable_unref(struct sr_memtable *memtable)
 
 /* ---- The hash table ---- */
 
+/* The hash has a secret key, so that clients cannot choose keys that all fall into one bucket. */
 static uint32_t hash_of(const struct sr_memtable *memtable, struct sr_bytes key)
 {
     return (uint32_t)sr_siphash(memtable->index->hash_key, key);
 }
 
+/* The top four bits of the hash select the tag. They are independent of the low bits, which
+ * select the bucket. */
 static uint64_t tag_of(uint32_t hash)
 {
     return UINT64_C(1) << (ADDRESS_BITS + (hash >> 28));
@@ -473,6 +516,8 @@ static void slot_publish(struct sr_memtable_index *index, struct sr_memtable_slo
     atomic_store_explicit(head, bucket, memory_order_release);
 }
 
+/* Prefetches what adding these keys will read. Each loop handles one level of pointers for all
+ * keys, so that their cache misses overlap. */
 static void prefetch_slots(const struct sr_memtable_index *index, const uint32_t *hashes,
                            size_t count)
 {
@@ -526,11 +571,14 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     }
     entry->key = slot->bytes;
     entry->key_size = slot->size;
+    /* The entry is complete before it is linked, and a new slot before readers can find it. */
     atomic_store_explicit(&slot->newest, entry, memory_order_release);
     if (is_new) {
         slot_publish(index, slot);
         tree_insert(index, slot);
     }
+    /* There is only one writer, so no atomic addition is needed. The two totals decide when the
+     * table is full and must be flushed. */
     size_t entries = atomic_load_explicit(&memtable->entries, memory_order_relaxed);
     atomic_store_explicit(&memtable->entries, entries + 1, memory_order_relaxed);
     atomic_store_explicit(&memtable->bytes,
@@ -553,17 +601,24 @@ void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct s
     }
     publish(memtable, entry, key, hash_of(memtable, key));
     log_append(index, entry);
+    /* If the previous version has the same lease, the key is already in that lease's list. */
     if (version->lease != 0 &&
         (entry->older == NULL || entry->older->version.lease != version->lease)) {
         sr_memtable_leases_add(&memtable->by_lease, entry);
     }
 }
 
+/* A version has only its new lease. The flush needs the previous one, to delete the row that
+ * attaches the key to it. Changing a linked entry is safe here, because only the flush reads this
+ * field, after the table is frozen. */
 void sr_memtable_detach(struct sr_memtable *memtable, int64_t lease)
 {
+    sr_check(memtable->index->log_last != NULL); /* sr_memtable_add comes first */
     memtable->index->log_last->lease_before = lease;
 }
 
+/* The index buffer uses memtables for versions whose values are already in LMDB. It reads them only
+ * by key, so these entries join neither the log nor the list of a lease. */
 static void add_header(struct sr_memtable *memtable, struct sr_bytes key, uint32_t hash,
                        const struct sr_version *version)
 {
@@ -608,7 +663,9 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
     return slot_at(slot_find(memtable->index, key, hash_of(memtable, key)), revision);
 }
 
-/* Under light write load, tables are empty and their buckets are not in the CPU cache. */
+/* Skipping an empty table saves a cache miss on its bucket, which is common under light write load.
+ * The count rises only after an entry is linked, but before the store publishes its revision, so a
+ * reader misses nothing that it needs. */
 static bool has_entries(const struct sr_memtable *memtable)
 {
     return memtable != NULL && atomic_load(&memtable->entries) > 0;
@@ -623,6 +680,8 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
     while (first < count && !has_entries(tables[first])) {
         first++;
     }
+    /* All tables share one hash key, so one hash serves them all. The buckets of the later tables
+     * are prefetched, so that their cache misses overlap with the first search. */
     uint32_t hash = first < count ? hash_of(tables[first], key) : 0;
     for (size_t i = first + 1; i < count; i++) {
         if (has_entries(tables[i])) {

@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creates audit entries during apply. Every command gets one unless it is listed here as routine,
- * so a change and its entry are atomic, and every node builds the same chain.
+ * Creates the entries of the audit log, which records which caller did what. Each change needs its
+ * entry on every node, even after a crash. So apply derives the entry from the command and its
+ * result, and stores both together (decision 0060).
+ *
+ * 1. sr_audit_before notes the settings, and clears the description.
+ * 2. The command runs. It may describe itself, and list the keys that it touches.
+ * 3. sr_audit_after completes the description, and adds the entry to the open block.
+ * 4. sr_audit_end_block appends that block to the hash chain.
+ *
+ * All nodes must build the same chain, so an entry must not depend on a node's clock, or on which
+ * node responds to the client. Commands are audited unless they are exempted, so a new kind of
+ * command cannot be forgotten.
  */
 #include "storage/state/audit/audit_apply.h"
 #include "proto/attribution.h"
@@ -15,33 +25,36 @@
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
-#include "storage/state/apply_internal.h"
-#include "storage/state/auth/users_state.h"
+#include "storage/state/core/context.h"
 
-/* Limits the space used by a command that was rejected before it ran. */
+/* Limits the keys in the entry of a command that was rejected before it ran. Such a command has
+ * accessed none of them, and its caller should not be able to fill the audit log with long
+ * lists. */
 #define REJECTED_KEYS_BYTES_MAX 1024
 
+/* A long list of keys is split only between its ranges. So one entry must hold both bounds of the
+ * longest range, with their sizes. */
 _Static_assert(SR_AUDIT_KEYS_BYTES_MAX > 2 * SR_KEY_BYTES_MAX + 16, "an entry holds any range");
 
-#define EVENT_BLOCK 10 /* in the state hash */
-
-static bool has_cached_flag(const struct sr_store *store, unsigned field)
+static bool is_enabled(const struct sr_store *store)
 {
     return store->system_records[SR_SYSTEM_AUDIT] != NULL &&
-           store->system_records[SR_SYSTEM_AUDIT]->cached[field] != 0;
+           store->system_records[SR_SYSTEM_AUDIT]->cached.is_audit_enabled;
 }
 
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
 {
     struct sr_apply_context *context = store->apply_context;
-    if (context->audit.builder.count == 0) {
+    if (context->audit->builder.count == 0) {
         return SR_OK;
     }
     struct sr_audit_block block = sr_audit_builder_finish(
-        &context->audit.builder, &store->apply.audit.head, sr_audit_salt_key(store));
+        &context->audit->builder, &store->apply.audit.head, sr_audit_salt_key(store));
     sr_audit_append(store, &block);
+    /* Members compare their state hashes. Including the block lets that comparison detect audit
+     * logs that have diverged. */
     sr_statehash_begin(context->hash, store->apply.hash, store->apply.revision);
-    sr_statehash_system_record(context->hash, EVENT_BLOCK,
+    sr_statehash_system_record(context->hash, SR_HASH_AUDIT_BLOCK,
                                (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
     return sr_statehash_end(context->hash, store->apply.hash, err);
 }
@@ -54,19 +67,28 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
     struct sr_reader rest = sr_reader_of(keys->data, keys->size);
     int status = SR_OK;
     entry->revision = (uint64_t)store->apply.revision;
+    /* An entry has a size limit, but a search by key must find every command that touched the key.
+     * So a long list continues in further entries, and is not truncated. */
     for (;;) {
         *keys = sr_audit_keys_take(&rest, SR_AUDIT_FIELD_BYTES_MAX);
-        struct sr_audit_context *audit = &store->apply_context->audit;
+        struct sr_audit_context *audit = store->apply_context->audit;
+        /* The entry also takes space in the audit index, which counts toward its caller's share. An
+         * empty builder still has the bytes of the previous block, so its size is not where this
+         * entry starts. */
         size_t offset = audit->builder.count > 0 ? audit->builder.bytes.size : 0;
         bool is_full = sr_audit_builder_add(&audit->builder, entry);
         audit->index_bytes += sr_audit_posting_bytes(&audit->builder, offset);
         if (is_full) {
             status = sr_audit_end_block(store, err);
         }
+        /* A malformed list yields no keys although bytes remain. Without the test of the size, the
+         * loop would never end. */
         if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {
+            /* The caller's entry must not keep pointing to the local buffer. */
             entry->fields[SR_AUDIT_OPERATION] = operation;
             return status;
         }
+        /* The suffix keeps a reader from taking the further entries for separate calls. */
         (void)snprintf(continued, sizeof(continued), "%.*s.continued", (int)operation.size,
                        (const char *)operation.data);
         entry->fields[SR_AUDIT_OPERATION] = sr_bytes_of(continued);
@@ -75,15 +97,25 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
 
 void sr_audit_before(struct sr_store *store)
 {
-    struct sr_audit_context *audit = &store->apply_context->audit;
-    audit->is_enabled = has_cached_flag(store, SR_AUDIT_ENABLED);
+    store->apply_context->audit->is_enabled = false;
+    sr_audit_next_entry(store);
+}
+
+void sr_audit_next_entry(struct sr_store *store)
+{
+    struct sr_audit_context *audit = store->apply_context->audit;
+    /* A command can write several entries. The flag stays set until the next command, so one that
+     * disables auditing still gets all of them. */
+    audit->is_enabled |= is_enabled(store);
     audit->is_authenticated = sr_users_auth_enabled(store);
     audit->skip_entry = false;
     audit->has_erasure = false;
     sr_audit_description_clear(&audit->description);
 }
 
-/* Auditing an incremental backup would make the next one due. */
+/* Whether @command is bookkeeping of the backups. That includes the completion of an incremental
+ * backup: its entry would be new data to back up, so an idle cluster would never stop making
+ * backups. Full backups and the deletion of subject keys are audited. */
 static bool is_routine_backup(const Strongroom__BackupChange *command)
 {
     switch (command->change_case) {
@@ -103,7 +135,9 @@ static bool is_routine_backup(const Strongroom__BackupChange *command)
     }
 }
 
-/* Whether @command is periodic background work of the nodes. */
+/* Whether @command is periodic background work of the nodes. It gets no entry. The expiry of a
+ * lease is routine only if it has deleted no keys, which @has_keys indicates. Entries for such work
+ * would grow the log of an idle cluster without showing any access to records. */
 static bool is_routine(const Strongroom__Command *command, bool has_keys)
 {
     switch (command->operation_case) {
@@ -113,6 +147,8 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return is_routine_backup(command->backup);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        /* ELAPSE only counts down grace periods. A backup target's error is routine because it is
+         * proposed again whenever its text changes. A report without an error is audited. */
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE ||
                (command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
                 command->erasure->target->error[0] != 0);
@@ -125,6 +161,8 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     }
 }
 
+/* Reads, and calls that are rejected on arrival, are not commands. A node proposes an event for
+ * them, which brings its own description (decision 0061). */
 static void fill_from_event(const Strongroom__V1__AuditEvent *event, struct sr_bytes *fields)
 {
     fields[SR_AUDIT_OPERATION] = sr_bytes_of(event->operation);
@@ -134,36 +172,47 @@ static void fill_from_event(const Strongroom__V1__AuditEvent *event, struct sr_b
     fields[SR_AUDIT_KEYS] = sr_bytes_from(event->keys);
 }
 
+/* Derives a description from the protobuf fields of @command, unless its feature or an earlier call
+ * has named the operation already. */
 static void describe_command(struct sr_audit_description *description,
                              const Strongroom__Command *command, enum sr_api_error error)
 {
     if (description->operation.size > 0) {
         return;
     }
-    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) { /* fast path */
+    /* Puts are frequent, so they skip the walk over the protobuf descriptors below. */
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         sr_buf_append(&description->operation, "put", strlen("put"));
         (void)sr_audit_keys_of(&description->keys, &command->put->base);
         return;
     }
     const ProtobufCMessage *operation = sr_audit_describe_choice(description, &command->base);
+    /* A transaction that has run has listed the keys of the branches that it took. Describing the
+     * request would add those of the other branches, which it has not accessed. */
     bool has_path = command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
                     (error == SR_API_NONE || description->keys.size > 0);
     if (operation != NULL) {
+        /* A nested choice extends the name of the operation, as in "auth.user_add". */
         (void)sr_audit_describe_choice(description, operation);
     }
+    /* A feature that has added details has chosen what the entry shows, so the fields of the
+     * request are not added to them. */
     if (operation != NULL && !has_path && description->detail.size == 0) {
         sr_audit_describe(description, operation);
     }
 }
 
-/* Whether @error is decided before a command runs. Any other error can reveal to the client what
- * the compares of a transaction found. */
+/* Whether @error is known to be decided before a command runs. An error that arises later can
+ * reveal to the client what the compares of a transaction found. So the entry lists all keys for
+ * any error that is not named here. */
 static bool is_rejected_early(enum sr_api_error error)
 {
     return error == SR_API_PERMISSION_DENIED || error == SR_API_USER_EMPTY ||
            error == SR_API_INVALID_TOKEN || error == SR_API_REQUEST_ID_REUSED ||
            error == SR_API_REQUEST_CANCELED || error == SR_API_NO_SPACE ||
-           error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS;
+           error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS ||
+           error == SR_API_CERTIFICATE_REVOKED || error == SR_API_IDENTITY_REVOKED ||
+           error == SR_API_ADMINISTRATOR_REVOKED || error == SR_API_KEY_NOT_BOUND;
 }
 
 static void fill_from_command(struct sr_audit_description *description,
@@ -175,6 +224,7 @@ static void fill_from_command(struct sr_audit_description *description,
         sr_audit_keys_truncate(&description->keys, REJECTED_KEYS_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
     }
+    /* The client of a login is not yet authenticated as the user, so the name is in the login. */
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
         command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN) {
         fields[SR_AUDIT_USER] = sr_bytes_of(command->auth->login->user);
@@ -187,10 +237,14 @@ static void fill_from_command(struct sr_audit_description *description,
     fields[SR_AUDIT_KEYS] = sr_buf_bytes(&description->keys);
 }
 
+/* A duplicate is not executed, so the branches that produced its stored result are unknown. This
+ * adds the keys that any branch reads. */
 static void add_read_keys(struct sr_buf *keys, const Strongroom__Command *command)
 {
     SR_AUTO(sr_audit_description_close) struct sr_audit_description all = {0};
-    describe_command(&all, command, SR_API_REQUEST_ID_REUSED); /* as if it had not run */
+    /* Any error would do here. It makes a transaction count as not run, so that all its branches
+     * are described. */
+    describe_command(&all, command, SR_API_REQUEST_ID_REUSED);
     struct sr_reader reader = sr_reader_of(all.keys.data, all.keys.size);
     struct sr_audit_key key;
     while (sr_audit_keys_next(&reader, &key)) {
@@ -200,11 +254,14 @@ static void add_read_keys(struct sr_buf *keys, const Strongroom__Command *comman
     }
 }
 
+/* A retry that gets its stored result changes nothing, but that result can disclose records again.
+ * So it is audited with only the keys that it reads. */
 void sr_audit_duplicate(struct sr_store *store, const Strongroom__Command *command,
                         const struct sr_outcome *first)
 {
     static const char operation[] = "repeated";
-    struct sr_audit_context *audit = &store->apply_context->audit;
+    struct sr_audit_context *audit = store->apply_context->audit;
+    /* The first attempt has an entry already, and an empty result discloses no record. */
     audit->skip_entry = first->body.size == 0;
     sr_buf_append(&audit->description.operation, operation, sizeof(operation) - 1);
     sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
@@ -213,6 +270,8 @@ void sr_audit_duplicate(struct sr_store *store, const Strongroom__Command *comma
     }
 }
 
+/* Copies what the client has stated about its call: the end user, the purpose, and an ID that links
+ * the entry to its own logs. The trace context stands in for a missing ID. */
 static void fill_attribution(const Strongroom__Command *command, struct sr_bytes *fields)
 {
     struct sr_bytes packed = {command->attribution.data, command->attribution.len};
@@ -227,6 +286,8 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
 {
     char until[SR_RFC3339_CHARS];
     sr_audit_detail(description, "records", "%" PRIu64, destruction.records);
+    /* The compliance report finds removals before the end of the retention by this detail, so it
+     * must be absent from all others. */
     if (destruction.retained_until_ms > now_ms) {
         sr_audit_detail(description, "retained_until", "%s",
                         sr_rfc3339_text(destruction.retained_until_ms, until));
@@ -236,29 +297,39 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
-    struct sr_audit_context *audit = &store->apply_context->audit;
-    if ((!audit->is_enabled && !has_cached_flag(store, SR_AUDIT_ENABLED)) || audit->skip_entry ||
+    struct sr_audit_context *audit = store->apply_context->audit;
+    /* The setting counts both before and after the command, so that the commands that enable and
+     * disable auditing are recorded too. */
+    if ((!audit->is_enabled && !is_enabled(store)) || audit->skip_entry ||
         is_routine(command, audit->description.keys.size > 0)) {
         return SR_OK;
     }
-    /* Only the responding node detects an oversized response. The command took effect on all. */
+    /* Both errors mean an oversized response, which only the responding node may have detected,
+     * while the command took effect on all. Recording the error would make this node's chain differ
+     * from the others. */
     if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
         error = SR_API_NONE;
     }
-    /* The entry is that of the request for a pending action, which has succeeded. */
+    /* This error informs the client that its change waits for a second administrator. The entry
+     * records the request for that change, which has succeeded. */
     if (error == SR_API_ACCESS_PENDING) {
         error = SR_API_NONE;
     }
+    /* The previous setting shows a search whether earlier entries name their users (decision 0132).
+     * The command is described first, because describe_command omits its fields once there is a
+     * detail. */
     if (audit->is_authenticated != sr_users_auth_enabled(store)) {
         describe_command(&audit->description, command, error);
         sr_audit_detail(&audit->description, "was_authenticated", "%d", audit->is_authenticated);
     }
-    /* A promotion repeats many erasures, which have entries of their own. */
+    /* A promotion of standbys also sets has_erasure, because it repeats the erasures of the
+     * previous cluster. Those have entries of their own, and audit->erasure has only the last. */
     if (audit->has_erasure && command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
         describe_command(&audit->description, command, error);
         sr_audit_describe_destruction(&audit->description, audit->erasure, command->wall_ms);
     }
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
+    /* The field has the size of the certificate's serial number, that number, and the address. */
     struct sr_reader client = sr_reader_of(command->client.data, command->client.len);
     entry.fields[SR_AUDIT_ACTOR] = sr_bytes_of(command->actor);
     entry.fields[SR_AUDIT_SERIAL] = sr_read_bytes(&client, sr_read_u8(&client));

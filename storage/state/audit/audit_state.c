@@ -1,7 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Maintains the replicated audit state: the settings under which entries are recorded, and
- * which entries were pruned or moved to backup targets.
+ * Maintains the replicated audit state: the settings under which entries are recorded, and how much
+ * of the audit log's hash chain has left the database.
+ *
+ * Entries leave in two ways. A prune drops those whose retention has expired. A move drops those
+ * that were uploaded to the backup targets, where they expire later. Both bring a prune record,
+ * which is a signed statement of the last affected entry and its hash. The state keeps two:
+ *
+ * - expiry_record marks the last entry that has expired;
+ * - prune_record marks the last entry that has left the database, and is never the earlier one.
+ *
+ * Every entry between them must be at the targets, so a lost one cannot pass for an expired one
+ * (decision 0093).
+ *
+ * The settings are a copy of the policy's. A restore can combine this log with another policy, and
+ * the entry for that change must still state the previous settings (decision 0208).
  */
 #include <inttypes.h>
 #include <string.h>
@@ -11,11 +24,13 @@
 #include "storage/audit/checkpoint.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/audit/audit_table.h"
-#include "storage/state/apply_internal.h"
 #include "storage/state/audit/audit.h"
+#include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/core/context.h"
 
-/* Moved entries expire in groups, each of which spans this fraction of the retention. */
+/* Moved entries expire in groups, each of which spans this fraction of the retention. The state
+ * then needs one hash for each group, and not for each move. */
 #define MOVED_GROUPS 128
 /* If nothing expires for a long time, the last group grows instead of the state. */
 #define MOVED_GROUPS_MAX ((size_t)2 * MOVED_GROUPS)
@@ -27,11 +42,15 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
 {
     const Strongroom__V1__AuditState *state =
         sr_system_record_unpack(system_record, &strongroom__v1__audit_state__descriptor);
+    /* Epoch 0 stands for a store without an audit state, and readers use the policy without a test
+     * for NULL. */
     bool is_valid = state != NULL && state->epoch > 0 && state->policy != NULL;
     if (is_valid) {
         system_record->epoch = state->epoch;
-        system_record->cached[SR_AUDIT_ENABLED] = state->policy->enabled != 0;
-        system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
+        system_record->cached.is_audit_enabled = state->policy->enabled != 0;
+        /* A restored state keeps the previous cluster's ID until the restore has written its
+         * entry. */
+        system_record->cached.is_audit_restored = state->cluster_id != store->options.cluster_id;
     }
     return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "audit state: malformed");
 }
@@ -46,6 +65,8 @@ const Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store)
     return sr_system_record_message(store, SR_SYSTEM_AUDIT);
 }
 
+/* A record is empty until the first removal. The zero link is then right, because it precedes the
+ * first entry. Apply stores only records that it could open, so no error is expected here. */
 static struct sr_audit_link link_of(ProtobufCBinaryData document)
 {
     struct sr_audit_prune_record record;
@@ -62,9 +83,12 @@ struct sr_audit_span sr_store_audit_moved(struct sr_store *store)
     return moved;
 }
 
+/* Returns a copy of fixed size, so that the caller can read a whole key even if the state has none:
+ * sr_audit_state_check does not validate this field. Enabling auditing or inheriting a log sets the
+ * key. */
 const uint8_t *sr_audit_salt_key(struct sr_store *store)
 {
-    struct sr_audit_context *audit = &store->apply_context->audit;
+    struct sr_audit_context *audit = store->apply_context->audit;
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
     if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
         const Strongroom__V1__AuditState *state = system_record->message;
@@ -76,6 +100,8 @@ const uint8_t *sr_audit_salt_key(struct sr_store *store)
     return audit->salt_key;
 }
 
+/* Replaces the state with @next, a shallow copy that may point to the stack, because it is packed
+ * here. Other threads may still read the old version, and notice the new one by its epoch. */
 static int install(struct sr_store *store, Strongroom__V1__AuditState next, struct sr_err *err)
 {
     next.epoch++;
@@ -83,6 +109,8 @@ static int install(struct sr_store *store, Strongroom__V1__AuditState next, stru
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_system_record *system_record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
+    /* This call is needed to set the epoch and the cached fields. The bytes were just packed, so
+     * only a bug can make it fail. */
     sr_check(sr_audit_state_check(store, system_record, err) == SR_OK);
     return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_AUDIT,
                                     system_record, err);
@@ -96,6 +124,7 @@ int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr
     Strongroom__V1__AuditState next = *state;
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
     if (next.salt_key.len == 0) {
+        /* This runs before the cluster has other members, so it need not be deterministic. */
         sr_random_bytes(random, sizeof(random));
         next.salt_key = (ProtobufCBinaryData){sizeof(random), random};
     }
@@ -121,7 +150,8 @@ void sr_audit_update_metrics(struct sr_store *store)
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
 }
 
-/* From this, a reader knows what was recorded before the entry (decision 0132). */
+/* Adds the settings that end with this entry. A search can then report which periods were not
+ * audited, even after older entries have expired (decision 0132). */
 static void describe_previous(struct sr_audit_context *audit,
                               const Strongroom__V1__AuditPolicy *policy)
 {
@@ -137,35 +167,46 @@ int sr_audit_set_policy(struct sr_store *store, const Strongroom__V1__AuditPolic
                         struct sr_err *err)
 {
     static const char operation[] = "audit.replace";
-    struct sr_audit_context *audit = &store->apply_context->audit;
+    struct sr_audit_context *audit = store->apply_context->audit;
     SR_SHARED const Strongroom__V1__AuditState *state =
         sr_system_record_current(store, SR_SYSTEM_AUDIT);
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
+    /* The other settings have no effect while auditing is disabled, so they count as no change. */
     policy = requested->enabled ? *requested : policy;
     audit->skip_entry = is_same_policy(state->policy, &policy);
     if (audit->skip_entry) {
         return SR_OK;
     }
     sr_buf_append(&audit->description.operation, operation, strlen(operation));
+    /* sr_audit_describe omits booleans that are false, so the entry would not show this
+     * otherwise. */
     if (!policy.enabled) {
         sr_audit_detail(&audit->description, "enabled", "0");
     }
     sr_audit_describe(&audit->description, &policy.base);
     describe_previous(audit, state->policy);
+    /* A lagging node can serve reads under the previous settings for this long. */
     sr_audit_detail(&audit->description, "max_staleness_ms", "%" PRIu64, max_staleness_ms);
 
     Strongroom__V1__AuditState next = *state;
     if (next.salt_key.len == 0) {
+        /* The secret salt keeps published hashes from confirming a guess of the entries. Its key
+         * comes from the command, because all members need the same one. */
         next.salt_key = sr_binary_from((struct sr_bytes){random, SR_AUDIT_SALT_KEY_BYTES});
     }
     next.policy = &policy;
+    /* This is the epoch that install assigns. Open watches are checked again when it changes. */
     next.policy_epoch = next.epoch + 1;
-    next.expired = 0; /* it was computed for a different retention */
+    /* A pending report of expiry (see prune) may have been computed for a shorter retention. */
+    next.expired = 0;
     return install(store, next, err);
 }
 
 /* ---- Pruning ---- */
 
+/* A prune record names its own signer, so a valid signature alone does not show that this cluster
+ * has made it. Only the current key counts. A record that races with a rotation is ignored, and a
+ * later attempt signs a new one. */
 static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog =
@@ -181,6 +222,8 @@ static bool is_single_member(const struct sr_store *store)
     return membership->n_members == 1;
 }
 
+/* Sets @ret to whether a block in the database ends at @link. With any other link as its base, the
+ * rest of the chain could no longer be verified. */
 static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link, bool *ret,
                        struct sr_err *err)
 {
@@ -204,6 +247,7 @@ static size_t count_moved(const Strongroom__V1__AuditState *state, uint64_t numb
     return count;
 }
 
+/* Whether @link ends a group of moved entries. The state has no other hashes of those entries. */
 static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_audit_link *link)
 {
     size_t count = count_moved(state, link->number);
@@ -214,7 +258,8 @@ static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_
 }
 
 /* One wrong clock must not wipe out the log, so the first member only reports what has expired, and
- * a second one prunes. */
+ * a different one prunes, at most up to the reported entry. A request that goes further becomes the
+ * new report. A cluster of one member has no second clock, and prunes at once. */
 static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
                  const Strongroom__V1__AuditPrune *requested,
                  const struct sr_audit_prune_record *prune_record, struct sr_err *err)
@@ -225,7 +270,8 @@ static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
         next.expired_by = requested->member_id;
         return install(store, next, err);
     }
-    store->apply_context->audit.skip_entry = false;
+    store->apply_context->audit->skip_entry = false;
+    /* If only moved entries expire, the start of the chain in the database must not move back. */
     if (prune_record->base.number >= store->apply.audit.base.number) {
         store->apply.audit.base = prune_record->base;
         next.prune_record = requested->prune_record;
@@ -238,13 +284,15 @@ static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
     return install(store, next, err);
 }
 
-/* A move depends on no clock and loses no entry, so one member decides it. */
+/* A move depends on no clock and loses no entry, so one member decides it. Apply cannot contact the
+ * backup targets, and trusts that member to have uploaded the entries. */
 static int move(struct sr_store *store, Strongroom__V1__AuditState next,
                 const Strongroom__V1__AuditPrune *requested,
                 struct sr_audit_prune_record *prune_record, struct sr_err *err)
 {
     Strongroom__V1__AuditMoved *groups[MOVED_GROUPS_MAX];
     Strongroom__V1__AuditMoved group = STRONGROOM__V1__AUDIT_MOVED__INIT;
+    /* The span is a divisor below, so it must not be 0. */
     uint64_t span_ms = next.policy->retention_ms / MOVED_GROUPS + 1;
     size_t count = 0;
     for (; count < next.n_moved && count < MOVED_GROUPS_MAX; count++) {
@@ -254,32 +302,40 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     group.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, prune_record->base.hash};
     group.newest_ms = requested->newest_ms;
     uint64_t last_ms = count > 0 ? groups[count - 1]->newest_ms : 0;
+    /* The new group absorbs the last one. It gets the later time, so that no entry expires
+     * early. */
     if (count == MOVED_GROUPS_MAX ||
         (count > 0 && last_ms / span_ms == group.newest_ms / span_ms)) {
         group.newest_ms = last_ms > group.newest_ms ? last_ms : group.newest_ms;
         count--;
     }
+    /* A pending report of expiry may now lie inside the new group. A second member prunes only up
+     * to the report, and moved entries only in whole groups, so it could never confirm that
+     * report. */
     if (count == 0 || next.expired > groups[count - 1]->number) {
-        next.expired = 0; /* it may no longer be the end of a group */
+        next.expired = 0;
     }
     groups[count] = &group;
     next.moved = groups;
     next.n_moved = count + 1;
+    /* Checkpoints sign this hash, with which a search verifies the indexes of the moved entries. */
     next.index_hash = requested->index_hash;
     next.prune_record = requested->prune_record;
     store->apply.audit.base = prune_record->base;
-    store->apply_context->audit.skip_entry = false;
+    store->apply_context->audit->skip_entry = false;
     return install(store, next, err);
 }
 
-/* Prunes or moves entries. An invalid or outdated prune record changes nothing. */
+/* Prunes or moves entries. An invalid or outdated prune record changes nothing. It is not an error,
+ * because members propose records independently, and an error would stop every node. */
 static int apply_prune_record(struct sr_store *store, const Strongroom__V1__AuditState *state,
                               const Strongroom__V1__AuditPrune *requested, bool is_move,
                               struct sr_err *err)
 {
-    struct sr_audit_context *audit = &store->apply_context->audit;
+    struct sr_audit_context *audit = store->apply_context->audit;
     struct sr_audit_prune_record prune_record;
     int status = SR_OK;
+    /* While auditing is disabled, the state has no retention, and a removal would get no entry. */
     bool is_valid =
         state->policy->enabled &&
         sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
@@ -287,13 +343,18 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
     if (is_valid && prune_record.base.number > store->apply.audit.base.number) {
         status = is_on_chain(store, &prune_record.base, &is_valid, err);
     } else {
+        /* These entries have left the database already. They can still expire, but cannot be moved
+         * again. */
         is_valid = is_valid && !is_move && ends_moved(state, &prune_record.base);
     }
+    /* Only an actual removal is audited. prune and move clear this flag when they make one. */
     audit->skip_entry = true;
     SR_TRY(status);
     if (!is_valid) {
         return SR_OK;
     }
+    /* A verifier searches the chain for the entry with exactly this detail, to confirm that the
+     * removal was itself audited. */
     sr_buf_append(&audit->description.detail, prune_record.detail, strlen(prune_record.detail));
     return is_move ? move(store, *state, requested, &prune_record, err)
                    : prune(store, *state, requested, &prune_record, err);

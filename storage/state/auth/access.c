@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Holds one unpacked version of users and sessions, indexed for lookups. A user's ranges are merged
- * on first use, and tokens are found in a sorted list of their hashes.
+ * Decides what a user may do with a range of keys. Nearly every request needs that, so each thread
+ * has its own unpacked copy of the users and their login sessions, and queries it without a lock.
  *
- * The role root is no exception in the checks. It adds the ranges between the protected keys to its
- * user's, so a request may span those and a grant.
+ * The permissions of all roles of a user are merged into sorted ranges on first use. A check is
+ * then one binary search, and a request may span several grants. The ranges point into the users
+ * and the protected keys, so they are dropped when either changes.
+ *
+ * Protected keys are those of subjects (persons) and of audited prefixes. They need a grant even
+ * for the role root, so that administering the cluster does not include reading them (decision
+ * 0216). That role is therefore no exception in the checks. It only adds the ranges between the
+ * protected keys to those of its user.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,11 +23,16 @@
 #include "storage/policy/policy.h"
 #include "storage/state/auth/key_ranges.h"
 #include "storage/state/auth/users.h"
-#include "storage/state/auth/users_command.h"
+#include "storage/state/auth/users_lists.h"
 
-/* Maximum number of cached ranges for all users. Beyond it, those of other users are evicted. */
+/* Maximum number of cached ranges for all users. Beyond it, those of other users are evicted. Each
+ * user has its own copy of the ranges of its roles, so the memory would otherwise grow with the
+ * product of users and permissions. An eviction only costs merging them again, and a single user
+ * may exceed the limit. */
 #define RANGES_MAX 50000
 
+/* Besides one set of ranges for each right, a user has the set in which its calls need attribution:
+ * they must state an end user and a purpose for the audit log. */
 enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, RANGE_SETS };
 
 struct rights {
@@ -37,6 +48,8 @@ struct sr_access {
     struct sr_system_record *erasure_record;
     struct sr_protected_keys *protected_keys;
     uint64_t updates;
+    /* The arenas are separate, so that a login, which replaces the sessions, leaves the users and
+     * their merged ranges in place. */
     struct sr_arena users_arena;
     struct sr_arena sessions_arena;
     const Strongroom__AuthState *users;
@@ -44,6 +57,8 @@ struct sr_access {
     size_t range_count;    /* of all users */
     struct sr_user_session *sessions;
     size_t session_count;
+    /* A second order of `sessions`, which are sorted by ID, because a request brings only a
+     * token. */
     struct sr_user_session **by_token;
     Strongroom__FailedLogins **failed;
     size_t failed_count;
@@ -51,6 +66,8 @@ struct sr_access {
 
 /* ---- One version ---- */
 
+/* Frees what @arena held. A missing record yields an empty message, so that queries need no test
+ * for NULL. */
 static void *unpack_system_record(struct sr_arena *arena,
                                   const ProtobufCMessageDescriptor *descriptor,
                                   const struct sr_system_record *system_record)
@@ -85,8 +102,10 @@ static void load_users(struct sr_access *access, struct sr_system_record *system
     access->users_record = sr_system_record_ref(system_record);
     Strongroom__AuthState *record = unpack_system_record(
         &access->users_arena, &strongroom__auth_state__descriptor, system_record);
+    /* etcd's auth revision starts at 1. */
     record->revision = system_record == NULL ? 1 : record->revision;
     access->users = record;
+    /* Nothing depends on the spare element of this and the similar allocations below. */
     access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
     access->updates++;
 }
@@ -97,12 +116,13 @@ static const Strongroom__V1__PolicyState *policy_of(const struct sr_access *acce
     return access->policy_record != NULL ? access->policy_record->message : &none;
 }
 
-/* These records change often, and their protected keys rarely. The merged ranges stay if they can.
- */
+/* The policy and erasure records change often, but the protected keys that follow from them rarely
+ * do. So the merged ranges are kept unless those keys differ. */
 static void load_policy(struct sr_access *access, struct sr_system_record *policy,
                         struct sr_system_record *erasure)
 {
     bool had_emergencies = policy_of(access)->n_emergencies > 0;
+    /* One of the two may be the same record as before, so the old references are released last. */
     struct sr_system_record *before[] = {access->policy_record, access->erasure_record};
     access->policy_record = sr_system_record_ref(policy);
     access->erasure_record = sr_system_record_ref(erasure);
@@ -112,7 +132,9 @@ static void load_policy(struct sr_access *access, struct sr_system_record *polic
         sr_protected_keys_new(policy_of(access), erasure != NULL ? erasure->message : NULL);
     if (access->protected_keys != NULL && sr_protected_keys_equal(keys, access->protected_keys)) {
         sr_protected_keys_free(keys);
-        /* An emergency access may have been closed, or an identity revoked. */
+        /* An emergency access may have been closed, or an identity revoked. Open watches are
+         * authorized again only if this counter changes. The first emergency access need not count,
+         * because it takes no permission away. */
         access->updates += had_emergencies || policy_of(access)->n_revoked_identities > 0;
         return;
     }
@@ -130,7 +152,9 @@ static int compare_tokens(const void *a, const void *b)
                   SR_SESSION_TOKEN_BYTES);
 }
 
-/* Carries the last-use time of existing sessions over. Both lists are sorted. */
+/* Carries the last-use times over to a new version of the sessions. Uses are replicated minutes
+ * late, so a token that is in use could otherwise seem idle, and expire. Both lists are sorted by
+ * ID. */
 static void preserve_last_used(struct sr_user_session *sessions, size_t count,
                                const struct sr_user_session *before, size_t before_count)
 {
@@ -148,6 +172,8 @@ static void preserve_last_used(struct sr_user_session *sessions, size_t count,
 
 static void load_sessions(struct sr_access *access, struct sr_system_record *system_record)
 {
+    /* preserve_last_used still reads the old sessions, so their arena must outlive the
+     * unpacking. */
     struct sr_arena before = access->sessions_arena;
     access->sessions_arena = (struct sr_arena){0};
     const Strongroom__SessionState *record = unpack_system_record(
@@ -202,8 +228,12 @@ void sr_access_free(struct sr_access *access)
     sr_free(access);
 }
 
+/* This is the apply thread's form of sr_access_refresh. It omits the sessions, because a command
+ * names its user, and has no token. */
 void sr_access_follow(struct sr_access *access, const struct sr_store *store)
 {
+    /* Apply must see the effect of the previous command, which may not be published yet. Comparing
+     * pointers is enough, because the held references keep the addresses from being reused. */
     struct sr_system_record *const *records = store->system_records;
     if (records[SR_SYSTEM_USERS] != access->users_record) {
         load_users(access, records[SR_SYSTEM_USERS]);
@@ -215,7 +245,7 @@ void sr_access_follow(struct sr_access *access, const struct sr_store *store)
 }
 
 /* Whether @store has published another version of the record @id than @loaded, which may be NULL.
- */
+ * It compares epochs, so that the usual case of no change takes no lock. */
 static bool is_outdated(const struct sr_store *store, enum sr_system_record_id id,
                         const struct sr_system_record *loaded)
 {
@@ -244,7 +274,10 @@ void sr_access_refresh(struct sr_access *access, struct sr_store *store)
     }
 }
 
-/* A policy's version has at most 32 bits (sr_policy_state_check). */
+/* The policy counts too, because it selects the protected keys. Its version has at most 32 bits
+ * (sr_policy_state_check), so the shift loses nothing. Cached checks of the keys of a lease are
+ * valid for one version. Threads share those, so they cannot use `updates`, which each thread
+ * counts separately. */
 uint64_t sr_access_version(const struct sr_access *access)
 {
     return (policy_of(access)->version << 32) + access->users->epoch;
@@ -288,6 +321,8 @@ struct sr_user_session *sr_access_session(const struct sr_access *access,
     size_t until = access->session_count;
     while (from < until) {
         size_t middle = from + (until - from) / 2;
+        /* The comparison need not take constant time. It could reveal only the hash of a token,
+         * which does not authenticate a client. */
         int order = memcmp(access->by_token[middle]->record->token_sha256.data, token_sha256,
                            SR_SESSION_TOKEN_BYTES);
         if (order == 0) {
@@ -315,6 +350,8 @@ static const Strongroom__FailedLogins *find_failed(const struct sr_access *acces
     return NULL;
 }
 
+/* Only a replicated login resets the count of failures, so a node must not respond to this user's
+ * login with a cached token. */
 bool sr_access_has_failed(const struct sr_access *access, const char *user)
 {
     return find_failed(access, user) != NULL;
@@ -324,6 +361,8 @@ bool sr_access_is_locked(const struct sr_access *access, const struct sr_login_r
                          const char *user, uint64_t now_ms)
 {
     const Strongroom__FailedLogins *failed = find_failed(access, user);
+    /* Another node's clock has dated the failure. If that is ahead, the unsigned difference would
+     * wrap around, and lift the lockout. */
     return rules->max_login_attempts > 0 && failed != NULL &&
            failed->count >= rules->max_login_attempts &&
            (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_duration_ms);
@@ -353,8 +392,8 @@ static bool grants(const Authpb__Permission *permission, enum sr_right right)
                                                            : AUTHPB__PERMISSION__TYPE__WRITE);
 }
 
-/* How many permissions the roles of @user have, and how many bytes their keys take with one more
- * each. */
+/* Returns the number of permissions and rules in the roles of @user. @ret_bytes gets the space for
+ * their successors: the range of a single key ends at that key followed by a zero byte. */
 static size_t count_permissions(const struct sr_access *access, const Strongroom__User *user,
                                 size_t *ret_bytes)
 {
@@ -409,6 +448,8 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     if (access->range_count + count + 1 > RANGES_MAX) {
         clear_ranges(access);
     }
+    /* A user without ranges counts as one. It has allocations too, and clear_ranges frees nothing
+     * while the count is 0. */
     access->range_count += count + 1;
     rights->is_ready = true;
     rights->successors = sr_alloc(bytes + 1);
@@ -416,6 +457,8 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     for (size_t set = 0; set < RANGE_SETS; set++) {
         rights->of[set].list = lists + set * count;
     }
+    /* Root gets no ranges for erasing. Subjects lie outside these ranges, and sr_access_authorize
+     * permits root's erasures by the role itself. */
     for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
         memcpy(rights->of[right].list, others->list, implied * sizeof(*lists));
         rights->of[right].count = implied;
@@ -423,6 +466,7 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     uint8_t *successor = rights->successors;
     for (size_t i = 0; i < user->n_roles; i++) {
         const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
+        /* The role root can be granted without having been created. */
         if (role != NULL) {
             add_role(role, rights, &successor);
         }
@@ -432,7 +476,8 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     }
 }
 
-/* Returns the RANGE_SETS sets of @user, or NULL if there is no such user. */
+/* Returns the RANGE_SETS sets of @user, or NULL if there is no such user. They are valid until the
+ * next call, which may evict them. */
 static const struct sr_key_ranges *sets_of(struct sr_access *access, const char *user)
 {
     bool found = false;
@@ -443,6 +488,8 @@ static const struct sr_key_ranges *sets_of(struct sr_access *access, const char 
     return found ? access->rights[at].of : NULL;
 }
 
+/* No record has the empty key, and a grant on all keys begins at one zero byte. A range that began
+ * before that would not be contained in it. */
 static struct sr_key_range range_of(struct sr_bytes key, struct sr_bytes range_end)
 {
     static const uint8_t first_key[] = {0};
@@ -450,6 +497,7 @@ static struct sr_key_range range_of(struct sr_bytes key, struct sr_bytes range_e
     return sr_key_range_of(key, range_end, NULL);
 }
 
+/* An overlap is enough, or a caller could evade the rule by requesting a wider range. */
 static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom__Caller *caller,
                               const struct sr_key_range *range)
 {
@@ -458,14 +506,17 @@ static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom
 
 typedef bool range_test_fn(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
 
-/* Whether @test is true for @range and the subject of an emergency access of @caller. That belongs
- * to the certificate: another administrator may have chosen the password of its user. */
+/* Whether @test is true for @range and a subject that @caller has opened for emergency reading.
+ * That access belongs to the certificate. A caller with a password (password_revision is not 0)
+ * does not get it, because another administrator may have chosen that password. */
 static bool has_emergency(const struct sr_access *access, const Strongroom__Caller *caller,
                           const struct sr_key_range *range, range_test_fn *test)
 {
     const Strongroom__V1__PolicyState *policy = policy_of(access);
     for (size_t i = 0; caller->password_revision == 0 && i < policy->n_emergencies; i++) {
         const Strongroom__V1__EmergencyAccess *emergency = policy->emergencies[i];
+        /* No clock is read here, because apply must decide alike on all members. A command closes
+         * an access that has expired. */
         if (!emergency->is_open || strcmp(emergency->administrator, caller->user) != 0) {
             continue;
         }
@@ -480,6 +531,8 @@ static bool has_emergency(const struct sr_access *access, const Strongroom__Call
     return false;
 }
 
+/* An index lookup requires the permission for at least one of the index's keys, because even its
+ * duration reveals whether a value exists. */
 bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
                          struct sr_bytes key, struct sr_bytes range_end)
 {
@@ -489,6 +542,8 @@ bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *cal
                             has_emergency(access, caller, &range, sr_key_ranges_overlap));
 }
 
+/* This serves calls that an administrator may make without a permission on the keys. They bypass
+ * sr_access_permits, but the rule still binds them. */
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                  struct sr_bytes key, struct sr_bytes range_end)
 {
@@ -502,6 +557,7 @@ bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *calle
 {
     const struct sr_key_ranges *sets = sets_of(access, caller->user);
     struct sr_key_range range = range_of(key, range_end);
+    /* One role's demand for attribution overrides all grants, and an emergency access too. */
     if (sets == NULL || needs_attribution(sets, caller, &range)) {
         return false;
     }
@@ -512,6 +568,8 @@ bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *calle
 bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller *caller,
                              const char *pattern)
 {
+    /* Grants are ranges, and the keys of a pattern are not. So the caller needs the whole range
+     * that begins with the text before the first star. */
     const struct sr_bytes prefix = {(const uint8_t *)pattern, strcspn(pattern, "*")};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     sr_append_prefix_end(prefix, &end);
@@ -519,6 +577,8 @@ bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller 
            sr_access_permits(access, caller, SR_RIGHT_READ, prefix, sr_buf_bytes(&end));
 }
 
+/* An index or a compression dictionary reveals facts about the records of its pattern. Protected
+ * records must not reach an administrator in that way. */
 bool sr_access_withholds(struct sr_access *access, const Strongroom__Caller *caller,
                          const char *pattern)
 {

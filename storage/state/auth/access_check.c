@@ -1,9 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks the permissions that a request needs, as listed in docs/operations/users.md. Requests need
- * not be valid yet; argument validation rejects incomplete ones later.
+ * Maps each request and command to the permissions that it needs, as listed in
+ * docs/operations/users.md.
+ *
+ * The checks of a command run twice (decision 0046). The receiving node runs them so that
+ * unauthorized clients cannot fill the Raft log. Apply runs them again, because a permission can be
+ * revoked while the command waits for its place in that log.
+ *
+ * Requests need not be valid yet. One with an empty key passes here, because argument validation
+ * rejects it later with the proper error. A write with prev_kv returns the old value, and so needs
+ * the permission to read as well.
  */
 #include "base/alloc.h"
+#include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/state/auth/users.h"
@@ -21,6 +30,7 @@ bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *c
 {
     struct sr_bytes key = sr_bytes_from(request->key);
     const struct sr_bytes no_range_end = {0};
+    /* Otherwise the caller could copy a blob that it may not read to a key that it may. */
     if (request->blob != NULL && request->blob->copy.len > 0 &&
         !sr_access_permits(access, caller, SR_RIGHT_READ, sr_bytes_from(request->blob->copy),
                            no_range_end)) {
@@ -54,12 +64,14 @@ static bool permits_op(struct sr_access *access, const Strongroom__Caller *calle
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return sr_access_permits_txn(access, caller, op->request_txn);
     default:
-        return true; /* an empty operation */
+        /* An empty operation names no key, so there is nothing to permit. */
+        return true;
     }
 }
 
-/* Both branches are checked, because which one runs would leak information about the compared keys.
- * The message nesting limit bounds the recursion. */
+/* Both branches are checked, as in etcd, because authorization precedes the compares that select
+ * one. A compare needs the permission to read, because its result reveals facts about its keys. The
+ * message nesting limit bounds the recursion. */
 bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__TxnRequest *request)
 {
@@ -84,8 +96,10 @@ bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *c
     return true;
 }
 
-/* Returns the range end of @subject, of the same size, which the caller frees. NULL: it is no
- * subject. */
+/* Returns the range end of @subject, which has the same size, and which the caller frees. A subject
+ * is the key prefix of one person, and ends with a slash, so incrementing its last byte cannot
+ * overflow. Returns NULL for any other text. That names no subject, so no rule permits its erasure,
+ * or demands attribution for it. */
 static uint8_t *end_of(ProtobufCBinaryData subject)
 {
     if (subject.len == 0 || subject.data[subject.len - 1] != '/') {
@@ -119,7 +133,8 @@ static enum sr_api_error permitted(bool is_permitted)
     return is_permitted ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
-/* Whether @command is one that a node proposes itself to manage logins. */
+/* Whether @command is one that a node proposes itself to manage logins. It needs no permission,
+ * because a client has no user before its login. */
 static bool is_login(const Strongroom__AuthChange *command)
 {
     return command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
@@ -127,6 +142,8 @@ static bool is_login(const Strongroom__AuthChange *command)
            command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
 }
 
+/* Whether a certificate in cluster.administrators is enough for @command. Operations on records are
+ * absent, because administration gives no access to them (decision 0216). */
 static bool is_for_administrators(const Strongroom__Command *command)
 {
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
@@ -138,13 +155,16 @@ static bool is_for_administrators(const Strongroom__Command *command)
            command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH;
 }
 
-/* Whether @change requests or cancels an erasure. Both are in the member `erase` of its union. */
+/* Whether @change requests or cancels an erasure. */
 static bool is_request(const Strongroom__ErasureChange *change)
 {
     return change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE ||
            change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL;
 }
 
+/* A privacy officer handles erasures, legal holds, and purges without being an administrator. A
+ * confirmation or a cancellation has only an ID, so the kind of its action is checked when the
+ * command is executed. */
 bool sr_command_is_for_privacy_officers(const Strongroom__Command *command)
 {
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
@@ -166,16 +186,20 @@ bool sr_command_is_for_privacy_officers(const Strongroom__Command *command)
     }
 }
 
-/* Whether @command is a step of an erasure that a rule denies, even to an administrator. */
+/* Whether @command is a step of an erasure that does not state the end user and the purpose that a
+ * role of its caller requires. That rule binds administrators too, so it is checked before them. */
 static bool erases_without_attribution(struct sr_access *access, const Strongroom__Command *command)
 {
     const Strongroom__ErasureChange *change = command->erasure;
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
            (is_request(change) ||
             change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) &&
-           sr_access_subject_needs_attribution(access, command->user, change->erase->subject);
+           sr_access_subject_needs_attribution(access, command->user,
+                                               sr_erasure_change_request(change)->subject);
 }
 
+/* Whether @command needs a caller, because a node never proposes it on its own behalf. The commands
+ * of is_login are an exception, and are accepted before this test. */
 static bool is_for_clients(const Strongroom__Command *command)
 {
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_BLOB) {
@@ -194,6 +218,9 @@ enum sr_api_error sr_access_identify(const struct sr_access *access,
     if (caller->user[0] == 0) {
         return SR_API_USER_EMPTY;
     }
+    /* Deleting a user or changing its password also stops the commands that are in flight. This
+     * error makes the client log in again. The revision is 0 for a caller that has authenticated
+     * with a certificate, which a new password does not affect. */
     if (user == NULL ||
         (caller->password_revision != 0 && caller->password_revision != user->password_revision)) {
         return SR_API_INVALID_TOKEN;
@@ -209,12 +236,16 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     if (!sr_access_auth_state(access)->enabled || logs_in) {
         return SR_API_NONE;
     }
+    /* A node's own commands, such as the expiry of a lease, have no caller. A client cannot pose as
+     * a node, because the receiving node builds the command, and fills in the caller. */
     if (caller == NULL) {
         return is_for_clients(command) ? SR_API_USER_EMPTY : SR_API_NONE;
     }
     if (erases_without_attribution(access, command)) {
         return SR_API_PERMISSION_DENIED;
     }
+    /* This precedes the lookup of the user. Administrators are names of certificates, and need no
+     * user, so that they can work when no user can log in. */
     if (caller->administrator && is_for_administrators(command)) {
         return SR_API_NONE;
     }
@@ -234,21 +265,35 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     case STRONGROOM__COMMAND__OPERATION_TXN:
         return permitted(sr_access_permits_txn(access, caller, command->txn));
     case STRONGROOM__COMMAND__OPERATION_BLOB:
+        /* A step of an upload needs the same permission as a put of its key. Only a node may
+         * collect unused chunks. */
         return permitted(
             is_for_clients(command) &&
-            sr_access_permits_put(access, caller,
-                                  &(Etcdserverpb__PutRequest){.key = command->blob->write->key}));
+            sr_access_permits_put(
+                access, caller,
+                &(Etcdserverpb__PutRequest){.key = sr_blob_change_upload(command->blob)->key}));
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
+        /* A compaction removes the history of all keys, so no permission on a range covers it. The
+         * role lets a client such as kube-apiserver compact without being root. policy/safeguards.c
+         * can require that role even of root. */
         return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
                          sr_access_is_root(access, caller->user));
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        /* The rule `erase` permits requesting and canceling, but not the confirmation that cuts the
+         * grace period short. */
         return permitted(
             sr_access_is_root(access, caller->user) ||
             (is_request(command->erasure) &&
-             sr_access_permits_erase(access, caller, command->erasure->erase->subject)));
+             sr_access_permits_erase(access, caller,
+                                     sr_erasure_change_request(command->erasure)->subject)));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
-        return SR_API_NONE; /* any user; lease_access.h checks the attached keys */
+        /* Any user passes here. What a lease command may do depends on the keys that are attached
+         * to the lease, which are in the store and not in the command. lease_access.h checks
+         * those. */
+        return SR_API_NONE;
     default:
+        /* The rest administers the cluster. A new kind of command is thus closed to ordinary users
+         * until it gets a case here. */
         return permitted(sr_access_is_root(access, caller->user));
     }
 }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Classifies one change of users or roles.
+ * Decides whether a change of users or roles widens access to certain keys. Such a change becomes a
+ * pending action, which waits for a second administrator or for the grace period. A thief with one
+ * administrator's certificate could otherwise grant themselves every record (decision 0216). Other
+ * changes take effect at once, so that one administrator can lock a thief out.
  *
  * Access is a chain: a credential, its user, a role, a permission. A change widens access if it
  * adds a link to a chain that leads to the keys in scope:
@@ -16,6 +19,10 @@
  *
  * A name that has been guarded stays so. Otherwise a thief could cut one link, which takes effect
  * at once, add their own to the rest, and wait until the other administrators repair the outage.
+ *
+ * The keys in scope are the protected ones (subjects and audited prefixes) if the caller has the
+ * role root. For any other administrator they are all keys, since it could otherwise give away
+ * access that it does not have itself.
  */
 #include "storage/state/auth/widening.h"
 
@@ -24,9 +31,11 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/siphash.h"
+#include "proto/access_change.h"
 #include "proto/limits.h"
 #include "proto/pending_action.h"
-#include "storage/state/auth/users_command.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/auth/users_lists.h"
 
 #define RULE(KIND) STRONGROOM__V1__RULE__KIND__##KIND
 
@@ -44,6 +53,8 @@ static const Strongroom__Role *find_role(const struct sr_widening_scope *scope, 
     return found ? scope->users->roles[at] : NULL;
 }
 
+/* A query always counts its first key, so a single key needs no memory for its end, and NULL
+ * suffices. */
 static bool overlaps(const struct sr_key_ranges *ranges, ProtobufCBinaryData key,
                      ProtobufCBinaryData range_end)
 {
@@ -53,12 +64,14 @@ static bool overlaps(const struct sr_key_ranges *ranges, ProtobufCBinaryData key
 
 /* ---- Guarded users and roles ---- */
 
-/* Whether the pending @policy declares @name in @list, such as "access.users[". */
+/* Whether the pending @policy declares @name in @list, such as "access.users[". A policy file can
+ * create users and roles and give them access, so it guards their names as a pending grant does. */
 static bool declares(const Strongroom__V1__PolicyApplyRequest *policy, const char *list,
                      const char *name)
 {
     for (size_t i = 0; i < policy->n_settings; i++) {
         const Strongroom__V1__PolicySetting *setting = policy->settings[i];
+        /* @list contains a dot, so strrchr finds one in any path that begins with it. */
         if (strncmp(setting->path, list, strlen(list)) == 0 &&
             strcmp(strrchr(setting->path, '.'), ".name") == 0 &&
             strcmp(setting->value, name) == 0) {
@@ -87,7 +100,8 @@ static bool is_pending(const struct sr_widening_scope *scope, const char *name,
 
 enum name_kind { USER_NAME = 'u', ROLE_NAME = 'r' };
 
-/* A collision only makes a change wait, so the hash needs no secret. */
+/* A collision only makes a change wait, so the hash needs no secret. The kind is its key, so that a
+ * user and a role of the same name differ. */
 static uint64_t hash_of(enum name_kind kind, const char *name)
 {
     const uint8_t key[SR_SIPHASH_KEY_BYTES] = {(uint8_t)kind};
@@ -114,6 +128,7 @@ static bool was_guarded(const Strongroom__AuthState *users, enum name_kind kind,
 {
     uint64_t hash = hash_of(kind, name);
     size_t at = position_of(users, hash);
+    /* A full list guards every name. If it dropped names, a thief could fill it to free one. */
     return users->n_guarded_names >= SR_GUARDED_NAMES_MAX ||
            (at < users->n_guarded_names && users->guarded_names[at] == hash);
 }
@@ -135,6 +150,8 @@ static bool reaches(const Strongroom__Role *role, const struct sr_key_ranges *ke
     return false;
 }
 
+/* A built-in role, such as root or export, confers its rights by its name, so its permissions do
+ * not show what it reaches. */
 static bool is_guarded_role(const struct sr_widening_scope *scope, const char *name)
 {
     return sr_role_is_built_in(name) || reaches(find_role(scope, name), scope->keys) ||
@@ -154,7 +171,9 @@ static bool is_guarded_user(const struct sr_widening_scope *scope, const char *n
            is_pending(scope, name, sr_access_change_user, "access.users[");
 }
 
-/* The list must have space for SR_GUARDED_NAMES_MAX. */
+/* The list must have space for SR_GUARDED_NAMES_MAX. It cannot overflow, because was_guarded is
+ * true for every name once it is full. Names are never removed, so it stores hashes, whose size is
+ * small and fixed. */
 static void remember(Strongroom__AuthState *users, enum name_kind kind, const char *name)
 {
     if (was_guarded(users, kind, name)) {
@@ -173,12 +192,14 @@ void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *us
     if (keys->count == 0 || users->n_guarded_names >= SR_GUARDED_NAMES_MAX) {
         return;
     }
+    /* The unpacked list has no spare capacity for the insertions. */
     uint64_t *list = sr_arena_alloc(arena, SR_GUARDED_NAMES_MAX * sizeof(*list));
     sr_check(list != NULL);
     for (size_t i = 0; i < users->n_guarded_names; i++) {
         list[i] = users->guarded_names[i];
     }
     users->guarded_names = list;
+    /* Roles come first, because the loop over the users looks them up in the list. */
     for (size_t i = 0; i < users->n_roles; i++) {
         if (reaches(users->roles[i], keys)) {
             remember(users, ROLE_NAME, users->roles[i]->name);
@@ -197,7 +218,8 @@ void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *us
 
 /* ---- Attribution ---- */
 
-/* The joined ranges in scope on which a role requires attribution. */
+/* The joined ranges in scope on which a role requires attribution. Calls for those keys must state
+ * an end user and a purpose for the audit log. */
 struct attributed {
     struct sr_key_ranges ranges;
     struct sr_buf successors; /* the ends of single keys */
@@ -214,6 +236,9 @@ static struct attributed attributed_of(const struct sr_widening_scope *scope,
 {
     struct attributed attributed = {.ranges.list =
                                         sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range))};
+    /* In a set, a single key needs an explicit end, which is that key followed by a zero byte. All
+     * ends get their space at once, because a growing buffer could move under the ranges. Nothing
+     * depends on the spare byte here, or on the spare range above. */
     size_t bytes = 1;
     for (size_t i = 0; i < role->n_rules; i++) {
         bytes += role->rules[i]->key.len + 1;
@@ -232,6 +257,8 @@ static struct attributed attributed_of(const struct sr_widening_scope *scope,
     return attributed;
 }
 
+/* Overlap is enough for @lifted, but @kept must contain the range, because a single key that loses
+ * the requirement widens access. This can err only toward making a change wait. */
 static bool is_exposed(const struct attributed *lifted, const struct attributed *kept,
                        ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
@@ -260,7 +287,8 @@ static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Rol
 }
 
 /* Whether losing the role @name lifts require-attribution for @user_name, or with NULL for any
- * user. A role's rule also restricts what the other roles of its users permit. */
+ * user. A role's rule also restricts what the other roles of its users permit. So removing a role
+ * can widen access. */
 static bool lifts_attribution(const struct sr_widening_scope *scope, const char *name,
                               const char *user_name)
 {
@@ -270,7 +298,9 @@ static bool lifts_attribution(const struct sr_widening_scope *scope, const char 
         return false;
     }
     SR_AUTO(attributed_close) struct attributed lifted = attributed_of(scope, lost);
-    /* Each role is examined once, however many users have it. */
+    /* Each role is examined once, however many users have it. The result is the same for all of
+     * them, because it ignores whether a third role still requires attribution. That can only make
+     * a change wait. */
     SR_AUTO_PTR(sr_free) bool *is_examined = sr_calloc(users->n_roles, sizeof(bool));
     for (size_t i = 0; lifted.ranges.count > 0 && i < users->n_users; i++) {
         const Strongroom__User *user = users->users[i];
@@ -281,6 +311,8 @@ static bool lifts_attribution(const struct sr_widening_scope *scope, const char 
         for (size_t k = 0; loses && k < user->n_roles; k++) {
             bool found = false;
             size_t at = sr_users_find_role(users, user->roles[k], &found);
+            /* The role root can be granted without having been created, and then lists no
+             * permissions. Those of the lost role go away together with its rule. */
             if (!found || users->roles[at] == lost || is_examined[at]) {
                 continue;
             }
@@ -301,6 +333,7 @@ static bool permission_widens(const struct sr_widening_scope *scope,
 {
     const Authpb__Permission *wanted = request->perm;
     const Strongroom__Role *role = find_role(scope, request->name);
+    /* Executing this request rejects it, so it need not wait. */
     if (wanted == NULL || role == NULL) {
         return false;
     }
@@ -316,6 +349,8 @@ static bool permission_widens(const struct sr_widening_scope *scope,
     return overlaps(scope->keys, wanted->key, wanted->range_end);
 }
 
+/* The rule `erase` permits something, and require-attribution restricts. So access widens when the
+ * first is granted, or the second is revoked. */
 static bool rule_widens(const struct sr_widening_scope *scope,
                         const Strongroom__V1__RoleChangeRuleRequest *request)
 {
@@ -328,6 +363,7 @@ static bool rule_widens(const struct sr_widening_scope *scope,
 bool sr_access_change_widens(const struct sr_widening_scope *scope,
                              const Strongroom__AuthChange *change)
 {
+    /* Without authentication, every client has access already. */
     if (!scope->users->enabled || scope->keys->count == 0) {
         return false;
     }
@@ -337,6 +373,8 @@ bool sr_access_change_widens(const struct sr_widening_scope *scope,
     case SR_AUTH_CHANGE_KIND(DISABLE):
         return true;
     case SR_AUTH_CHANGE_KIND(USER_ADD):
+        /* A new user can be guarded by its name. An empty hash adds no credential, here and
+         * below. */
         return change->user_add->hashedpassword[0] != 0 && is_guarded_user(scope, user);
     case SR_AUTH_CHANGE_KIND(USER_PASSWORD):
         return change->user_password->hashedpassword[0] != 0 && is_guarded_user(scope, user);
@@ -350,6 +388,8 @@ bool sr_access_change_widens(const struct sr_widening_scope *scope,
     case SR_AUTH_CHANGE_KIND(ROLE_RULE):
         return rule_widens(scope, change->role_rule);
     default:
+        /* The rest adds no link. For example, a new role is empty, and a deleted user loses its
+         * permissions together with its rules. */
         return false;
     }
 }

@@ -1,13 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies commands to the backup catalog. A claim is one member's exclusive
- * right to upload backups of one kind to one target.
+ * Applies commands to the backup catalog, the replicated record of what is stored at each target (a
+ * bucket or a directory). Exactly one member should upload each backup, and another must continue
+ * if it fails, so the members coordinate through the catalog (decision 0020).
+ *
+ * A claim is one member's exclusive right to upload backups of one kind, full or incremental, to
+ * one target. A chain records the progress of that kind at that target. Each full backup also has
+ * an entry, whereas the many incremental backups are only counted in their chain.
  *
  *    claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
  *                  └──── claim that replaces (number, renewals) ────► claimed by another
  *
  * When another member takes over a claim, a later completion or failure from the previous holder
  * changes nothing.
+ *
+ * Each backup has a sequence number, which is part of its objects' names. A chain never assigns one
+ * twice, so a holder that was replaced without noticing cannot overwrite its successor's objects.
+ * All times come from the commands, because every node must compute the same catalog. A command
+ * edits a builder, which is discarded after an error, so a function may reject the command after it
+ * has begun to edit.
  */
 #include "storage/state/backup/backup_command.h"
 
@@ -39,10 +50,12 @@ struct catalog_builder {
     Strongroom__BackupChain chain;
     Strongroom__BackupEntry entry;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 1];
+    /* If this stays false, the command succeeds without a new catalog or epoch. */
     bool changed;
 };
 
-/* @catalog must outlive @builder, and be within its bounds. */
+/* @catalog must outlive @builder. Other threads share it, so it is never edited in place. It was
+ * validated when it was loaded, and commands keep it valid, so only a bug fails the check. */
 static void builder_init(struct catalog_builder *builder, const Strongroom__BackupCatalog *catalog)
 {
     sr_check(sr_backup_catalog_is_valid(catalog));
@@ -62,12 +75,14 @@ static void builder_init(struct catalog_builder *builder, const Strongroom__Back
     builder->changed = false;
 }
 
-/* Copies @reason, truncated at a character boundary if it is too long. */
+/* Copies @reason, truncated at a character boundary if it is too long. The limit bounds the
+ * catalog, which every change packs again. A protobuf string must remain valid UTF-8. */
 static char *copy_reason(struct catalog_builder *builder, const char *reason)
 {
     size_t size = strnlen(reason, sizeof(builder->reason));
     if (size > SR_BACKUP_REASON_BYTES_MAX) {
         size = SR_BACKUP_REASON_BYTES_MAX;
+        /* In UTF-8, a byte of the form 10xxxxxx continues a character. */
         while (size > 0 && ((unsigned char)reason[size] & 0xc0u) == 0x80u) {
             size--;
         }
@@ -138,14 +153,17 @@ static size_t entry_position(const struct catalog_builder *builder, const char *
 
 /* ---- Entries ---- */
 
-/* Returns the sequence of the newest tested full backup of @target, which must be kept for disaster
- * recovery; 0 if there is none. */
-static uint64_t last_tested(const struct catalog_builder *builder, const char *target)
+/* Returns the sequence of the newest full backup of @target that has passed a restore test; 0 if
+ * there is none. With @must_exist, backups that are missing at the target do not count. */
+static uint64_t last_tested(const struct catalog_builder *builder, const char *target,
+                            bool must_exist)
 {
     uint64_t sequence = 0;
     for (size_t i = 0; i < builder->catalog.n_entry; i++) {
-        if (builder->entries[i]->test_passed && strcmp(builder->entries[i]->target, target) == 0) {
-            sequence = builder->entries[i]->sequence; /* they are in order */
+        const Strongroom__BackupEntry *entry = builder->entries[i];
+        if (entry->test_passed && (!must_exist || entry->missing_ms == 0) &&
+            strcmp(entry->target, target) == 0) {
+            sequence = entry->sequence; /* they are in order */
         }
     }
     return sequence;
@@ -180,6 +198,8 @@ static uint64_t saturating_sub(uint64_t from, uint64_t by)
     return from > by ? from - by : 0;
 }
 
+/* Records that the oldest incremental backups are deleted. A repeated or outdated command has no
+ * effect, because it would subtract the same objects again. */
 static void prune_incrementals(struct catalog_builder *builder,
                                const Strongroom__BackupPrune *prune)
 {
@@ -194,21 +214,31 @@ static void prune_incrementals(struct catalog_builder *builder,
         chain->bytes = 0;
     } else {
         chain->oldest_sequence = prune->incremental_before;
+        /* The member has counted these in a listing of the target. That can include archives whose
+         * completion was never recorded, and so exceed the chain's totals. */
         chain->objects = saturating_sub(chain->objects, prune->incremental_objects);
         chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
     }
+    /* A subject key that only the deleted backups needed can now be removed (erasure/sweep.c). */
     chain->pruned_revision = prune->incremental_until;
+    /* The span that can be restored without a gap now starts after the deleted backups. The value 0
+     * means that the span is unknown, and a deletion does not make it known. */
     if (chain->since_revision != 0 && prune->incremental_until > chain->since_revision) {
         chain->since_revision = prune->incremental_until;
     }
     builder->changed = true;
 }
 
+/* Removes expired backups from the catalog. The member deletes their objects only after this has
+ * succeeded, so the rejection here protects the last backup that is known to be restorable. */
 static enum sr_api_error apply_prune(struct catalog_builder *builder,
                                      const Strongroom__BackupPrune *prune)
 {
-    uint64_t tested = last_tested(builder, prune->target);
-    if (tested != 0 && is_listed(prune, tested)) {
+    /* A newer one that is missing stays too, because it may reappear. */
+    uint64_t existing = last_tested(builder, prune->target, true);
+    uint64_t newest = last_tested(builder, prune->target, false);
+    if ((existing != 0 && is_listed(prune, existing)) ||
+        (newest != 0 && is_listed(prune, newest))) {
         return SR_API_BACKUP_INVALID;
     }
     prune_entries(builder, prune);
@@ -218,6 +248,7 @@ static enum sr_api_error apply_prune(struct catalog_builder *builder,
     return SR_API_NONE;
 }
 
+/* Records the result of a trial restore, which counts only for the archive that was tested. */
 static enum sr_api_error apply_test_result(struct catalog_builder *builder,
                                            const Strongroom__BackupRestoreTest *tested)
 {
@@ -230,6 +261,8 @@ static enum sr_api_error apply_test_result(struct catalog_builder *builder,
                tested->archive_id.len) != 0) {
         return SR_API_BACKUP_NOT_FOUND;
     }
+    /* In an entry, the time 0 means "never tested". A failure needs a reason, and a success must
+     * have none. */
     if (tested->now_ms == 0 || tested->success != (tested->reason[0] == 0)) {
         return SR_API_BACKUP_INVALID;
     }
@@ -243,18 +276,40 @@ static enum sr_api_error apply_test_result(struct catalog_builder *builder,
     return SR_API_NONE;
 }
 
+/* Incremental backups have no entries to mark, so the chain's span without a gap is shortened to
+ * start after the missing one. The reporter's catalog may be outdated. The rejection shows it that
+ * the backup was pruned, or that its loss is known, so that it raises no alert. */
+static enum sr_api_error apply_missing_incremental(struct catalog_builder *builder,
+                                                   const Strongroom__BackupMissing *missing)
+{
+    Strongroom__BackupChain *chain = &builder->chain;
+    if (!edit_chain(builder, missing->target, SR_ARCHIVE_INCREMENTAL) ||
+        !sr_backup_is_expected(chain, missing->incremental_sequence)) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    /* The sequence identifies the loss, because a backup with only changes of access or audit
+     * entries does not advance the revision. A full backup at lost_index or later repairs it. That
+     * index never falls, or a harmless loss, which reports 0, would hide an earlier one. */
+    chain->lost_sequence = missing->incremental_sequence;
+    chain->lost_ms = missing->now_ms;
+    if (missing->incremental_index > chain->lost_index) {
+        chain->lost_index = missing->incremental_index;
+    }
+    if (missing->incremental_until > chain->since_revision) {
+        chain->since_revision = missing->incremental_until;
+    }
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+/* Records that a member did not find a backup at its target or, with now_ms 0, has found it
+ * again. */
 static enum sr_api_error apply_missing(struct catalog_builder *builder,
                                        const Strongroom__BackupMissing *missing)
 {
+    /* No full backup has the sequence 0, so it marks a report about an incremental one. */
     if (missing->sequence == 0) {
-        Strongroom__BackupChain *chain = &builder->chain;
-        if (!edit_chain(builder, missing->target, SR_ARCHIVE_INCREMENTAL)) {
-            return SR_API_BACKUP_NOT_FOUND;
-        }
-        builder->changed = missing->incremental_until > chain->since_revision;
-        chain->since_revision =
-            builder->changed ? missing->incremental_until : chain->since_revision;
-        return SR_API_NONE;
+        return apply_missing_incremental(builder, missing);
     }
     size_t at = entry_position(builder, missing->target, missing->sequence);
     if (at == builder->catalog.n_entry ||
@@ -262,6 +317,7 @@ static enum sr_api_error apply_missing(struct catalog_builder *builder,
         builder->entries[at]->sequence != missing->sequence) {
         return SR_API_BACKUP_NOT_FOUND;
     }
+    /* Only a transition is stored, so repeated reports keep the time of the first. */
     if ((builder->entries[at]->missing_ms != 0) != (missing->now_ms != 0)) {
         builder->entry = *builder->entries[at];
         builder->entry.missing_ms = missing->now_ms;
@@ -271,7 +327,8 @@ static enum sr_api_error apply_missing(struct catalog_builder *builder,
     return SR_API_NONE;
 }
 
-/* The sequence numbers of a removed target are never reused, since its objects may still exist. */
+/* Forgets a target that is no longer configured. The sequence numbers of a removed target are never
+ * reused, since its objects may still exist. */
 static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
                                              const Strongroom__BackupRemoveTarget *removal)
 {
@@ -302,7 +359,9 @@ static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
         if (strcmp(catalog->superseded[i]->target, removal->target) != 0) {
             builder->superseded[superseded++] = catalog->superseded[i];
         } else if (sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD) {
-            return SR_API_REMAINDER_UNREAD; /* forgetting it would let erasures continue */
+            /* The target has backups of a superseded cluster, which may contain a legal hold that
+             * this cluster lacks. Forgetting them would let erasures continue. */
+            return SR_API_REMAINDER_UNREAD;
         }
     }
     if (chains == catalog->n_chain) { /* every claim and entry has a chain */
@@ -335,6 +394,7 @@ static bool is_valid_kind(uint32_t kind)
     return kind == SR_ARCHIVE_FULL || kind == SR_ARCHIVE_INCREMENTAL;
 }
 
+/* Returns "" for a string field of protobuf-c, which is not const. */
 static char *empty_string(void)
 {
     static char none[1];
@@ -343,6 +403,8 @@ static char *empty_string(void)
 
 /* ---- Finding, editing ---- */
 
+/* Returns n_claim if the claim has ended or was replaced. Numbers are never reused, so the command
+ * of a former holder cannot match a later claim. */
 static size_t find_claim(const struct catalog_builder *builder, uint64_t number)
 {
     size_t at = 0;
@@ -365,7 +427,8 @@ static void drop_claim(struct catalog_builder *builder, size_t at)
             (builder->catalog.n_claim - at) * sizeof(builder->claims[0]));
 }
 
-/* Whether adding @target would exceed the catalog's target limit. */
+/* Whether adding @target would exceed the catalog's target limit. That limit is what keeps the
+ * chains and the claims within the arrays of the builder. */
 static bool exceeds_target_limit(const struct catalog_builder *builder, const char *target)
 {
     size_t targets = 0;
@@ -388,6 +451,7 @@ static void add_chain(struct catalog_builder *builder, char *target, uint32_t ki
     strongroom__backup_chain__init(&builder->chain);
     builder->chain.target = target;
     builder->chain.kind = kind;
+    /* The target may have been removed and added again, and still have its old objects. */
     builder->chain.claimed_sequence = builder->catalog.removed_sequence;
     builder->chain.first_sequence = builder->catalog.removed_sequence;
     builder->chains[at] = &builder->chain;
@@ -403,6 +467,8 @@ static void record_failure(struct catalog_builder *builder, uint64_t now_ms, cha
     builder->chain.failure = reason;
 }
 
+/* Creates the claim for @request in builder->claim. builder->chain must already be its chain, from
+ * which it gets the next sequence. */
 static void fill_claim(struct catalog_builder *builder,
                        const Strongroom__BackupClaimChange *request)
 {
@@ -417,14 +483,21 @@ static void fill_claim(struct catalog_builder *builder,
     builder->changed = true;
 }
 
+/* Handles a @request for the target and kind of the existing claim at position @at. */
 static enum sr_api_error take_over(struct catalog_builder *builder, size_t at,
                                    const Strongroom__BackupClaimChange *request)
 {
     static const char reason[] = "the member running the backup stopped renewing its claim";
     const Strongroom__BackupClaim *before = builder->claims[at];
+    /* Each backup job has a random token. By the member ID alone, a restarted member would take
+     * the claim of its previous process for its own, and reuse its sequence. */
     if (before->member_id == request->member_id && before->token == request->token) {
         return SR_API_NONE; /* the same proposal, repeated */
     }
+    /* A claim has no deadline, because clocks differ. Instead, the requester names the number and
+     * the renewal count that it has seen. It first waits until they have been unchanged for a
+     * timeout, unless the holder is a removed member or its own earlier job. If either differs now,
+     * the holder is alive, or another member has already replaced it. */
     if (before->number != request->replaces_number ||
         before->renewals != request->replaces_renewals) {
         return SR_API_BACKUP_CLAIMED;
@@ -451,9 +524,13 @@ static enum sr_api_error apply_claim(struct catalog_builder *builder,
                           request->kind) == 0) {
         return take_over(builder, at, request);
     }
+    /* The claim to replace has ended, so the requester has decided from an outdated catalog. The
+     * backup may no longer be due. */
     if (request->replaces_number != 0) {
-        return SR_API_BACKUP_CLAIMED; /* the claim to replace no longer exists */
+        return SR_API_BACKUP_CLAIMED;
     }
+    /* A full list of entries would reject the completion, so this saves the upload. Incremental
+     * backups need no entry, and continue. */
     if (exceeds_target_limit(builder, request->target) ||
         (request->kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX)) {
         return SR_API_BACKUP_CATALOG_FULL;
@@ -483,7 +560,11 @@ static enum sr_api_error apply_renew(struct catalog_builder *builder,
     return SR_API_NONE;
 }
 
-/* Sets the prefix of a chain. This is allowed only before its first backup. */
+/* Sets the ID under which a chain stores its objects, after the holder of the claim has listed the
+ * target. That is not the cluster's ID if another signer has backups there (decision 0036). This is
+ * allowed only before the chain's first backup, which would not be found under a new prefix. The
+ * prefix 0 is rejected because it means "not listed yet", and the highest sequence because the next
+ * one would wrap around. */
 static enum sr_api_error apply_prefix(struct catalog_builder *builder,
                                       const Strongroom__BackupSetPrefix *prefix)
 {
@@ -498,9 +579,13 @@ static enum sr_api_error apply_prefix(struct catalog_builder *builder,
         return SR_API_BACKUP_INVALID;
     }
     builder->chain.prefix_id = prefix->prefix_id;
+    /* Pruning deletes this chain's unfinished backups, which the catalog lacks. It must not mistake
+     * the existing ones for those. */
     if (prefix->after_sequence > builder->chain.first_sequence) {
         builder->chain.first_sequence = prefix->after_sequence;
     }
+    /* Continue after the highest sequence at the target, so that no existing object is
+     * overwritten. */
     if (prefix->after_sequence >= builder->claim.sequence) {
         builder->chain.claimed_sequence = prefix->after_sequence + 1;
         builder->claim.sequence = builder->chain.claimed_sequence;
@@ -550,8 +635,12 @@ static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufC
     }
 }
 
-/* A target that has moved keeps its name and its chains. So a backup at a dropped address shows
- * nothing about the witness of that name. */
+/* Records the log index up to which the target has witnessed the changes of access, which means
+ * that a takeover would find them there (decision 0204). The index is 0 if the member could not
+ * check for a newer cluster after the upload.
+ *
+ * A target that has moved keeps its name and its chains. A backup at its dropped address must not
+ * count, because the new address may lack those changes. */
 static void record_witness(struct catalog_builder *builder,
                            const Strongroom__BackupComplete *completion)
 {
@@ -567,12 +656,23 @@ static void advance_chain(struct catalog_builder *builder,
                           const Strongroom__BackupComplete *completion)
 {
     Strongroom__BackupChain *chain = &builder->chain;
+    /* This needs until_revision of the previous backup, so it comes first. */
     record_recovery_keys(chain, &completion->keys);
     int64_t before = chain->until_revision;
+    /* Unlike since_revision, this does not advance at a gap. The backups before a gap stay
+     * readable, and an erasure must know whether they can have its subject's records. */
+    if (chain->last_sequence == 0) {
+        chain->start_revision = completion->since_revision;
+    }
     chain->last_sequence = builder->claim.sequence;
+    chain->last_index = completion->index;
     chain->last_manifest_sha256 = completion->manifest_sha256;
     chain->until_revision = completion->until_revision;
+    /* The target may have backups up to this revision that the catalog lacks. The subject keys that
+     * they may need are kept (erasure/sweep.c). */
     chain->unlisted_revision = completion->unlisted_revision;
+    /* The next incremental backup continues the audit log after audit_until. Audit entries at the
+     * target are deleted only up to audit_expired, or a verification would report them as lost. */
     chain->audit_until = completion->audit_until;
     chain->audit_expired = completion->audit_expired;
     record_witness(builder, completion);
@@ -580,6 +680,8 @@ static void advance_chain(struct catalog_builder *builder,
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;
     chain->failure = empty_string();
+    /* An incremental backup that starts after the end of the previous one leaves a gap. The span
+     * that can be restored then starts again with this backup. */
     if (completion->since_revision > 0 &&
         (chain->since_revision == 0 || completion->since_revision > before)) {
         chain->since_revision = completion->since_revision;
@@ -620,6 +722,8 @@ static enum sr_api_error apply_complete(struct catalog_builder *builder,
         return SR_API_BACKUP_CLAIM_LOST;
     }
     edit_claim(builder, at);
+    /* The last backup of a chain counts as its newest state, so the revision must not fall. It may
+     * stay equal, because changes of access and audit entries do not advance it. */
     if (!is_valid_completion(completion) ||
         !edit_chain(builder, builder->claim.target, builder->claim.kind) ||
         completion->until_revision < builder->chain.until_revision) {
@@ -628,6 +732,7 @@ static enum sr_api_error apply_complete(struct catalog_builder *builder,
     if (is_duplicate(&builder->chain, completion)) {
         return SR_API_NONE;
     }
+    /* A claim reserves no entry, so backups to other targets may have filled the list since. */
     if (builder->claim.kind == SR_ARCHIVE_FULL &&
         builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
         return SR_API_BACKUP_CATALOG_FULL;
@@ -637,6 +742,8 @@ static enum sr_api_error apply_complete(struct catalog_builder *builder,
     }
     advance_chain(builder, completion);
     if (completion->keep_claim) {
+        /* The holder continues with its next backup without another command. The completion shows
+         * that it is alive, and so counts as a renewal. */
         builder->claim.sequence = ++builder->chain.claimed_sequence;
         builder->claim.started_ms = completion->finished_ms;
         builder->claim.renewals++;
@@ -654,6 +761,7 @@ static enum sr_api_error apply_fail(struct catalog_builder *builder,
     if (at == builder->catalog.n_claim) {
         return SR_API_BACKUP_CLAIM_LOST;
     }
+    /* In a chain, an empty reason means that the last attempt has succeeded. */
     if (fail->reason[0] == 0 ||
         !edit_chain(builder, builder->claims[at]->target, builder->claims[at]->kind)) {
         return SR_API_BACKUP_INVALID;
@@ -702,6 +810,9 @@ enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
     builder_init(&builder, catalog);
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
+        /* Every new catalog must have the next epoch. The store counts the versions that it
+         * installs, but takes the count from this field when it loads one, and the two must
+         * agree. */
         builder.catalog.epoch++;
         if (!sr_backup_catalog_is_valid(&builder.catalog)) {
             return SR_API_BACKUP_INVALID; /* no node could load it or apply a command to it */

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Stores the backup catalog together with the backup secret. The catalog holds a digest of the
- * secret, so the state hash covers the secret without revealing it.
+ * Connects the backup catalog, the replicated record of the cluster's backups, to the store. Pure
+ * functions in the other files of this folder compute the next catalog. This file passes them the
+ * current one, and installs their result as a new immutable version. An empty result means that
+ * nothing has changed.
+ *
+ * The backup secret, which signs and encrypts backups, is stored beside the catalog and not in it,
+ * because clients can read the catalog. The catalog holds a digest of the secret, so the state
+ * hash, which the members compare, covers the secret without revealing it. A command that carries a
+ * secret is wiped whatever its outcome, because it was unpacked into ordinary memory.
  */
 #include "storage/state/backup/catalog.h"
 
@@ -10,21 +17,25 @@
 #include "base/check.h"
 #include "base/secret.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/state/apply_internal.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/successor.h"
 #include "storage/state/backup/used_targets.h"
+#include "storage/state/core/context.h"
 #include "storage/state/policy/policy_state.h"
 
+/* The digests in stored catalogs depend on this text, so it must not change. */
 #define HASH_LABEL "strongroom archive secret"
 
 /* ---- Validation ---- */
 
-/* Computes the digest of the secret that the catalog stores. */
+/* Computes the digest by which the catalog identifies the secret. @packed must have
+ * SR_BACKUP_SECRET_BYTES. The store checks that for a secret that it loads, and the functions below
+ * for one in a command. */
 static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], struct sr_err *err)
 {
     uint8_t message[sizeof(HASH_LABEL) + SR_BACKUP_SECRET_BYTES];
@@ -34,7 +45,8 @@ static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], s
     return sr_sha256((struct sr_bytes){message, sizeof(message)}, ret, err);
 }
 
-/* Check that @secret belongs to @catalog. */
+/* The state hash covers only the digest, so without this check a wrong secret beside a correct
+ * catalog would go unnoticed. */
 static int check_secret(const Strongroom__BackupCatalog *catalog,
                         const struct sr_system_record_secret *secret, struct sr_err *err)
 {
@@ -59,8 +71,9 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
     return check_secret(catalog, system_record->secret, err);
 }
 
-/* Backup jobs call sr_store_keep_after only once they run. Until then, retain everything that the
- * catalog shows as not yet backed up. */
+/* Keeps compaction from removing versions that an incremental backup still has to copy. Backup jobs
+ * call sr_store_keep_after only once they run. Until then, retain everything that the catalog shows
+ * as not yet backed up. */
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record)
 {
     sr_store_keep_after(store, sr_backup_uploaded_revision(system_record->message));
@@ -75,12 +88,16 @@ static int install_catalog(struct sr_store *store, struct sr_statehash *hash,
 {
     const struct sr_system_record *before = store->system_records[SR_SYSTEM_CATALOG];
     struct sr_system_record *next = sr_system_record_new(packed, secret);
+    /* This node has just packed these bytes, so only a bug can make them invalid. */
     sr_check(sr_system_record_unpack(next, &strongroom__backup_catalog__descriptor) != NULL);
+    /* This must equal the epoch in @packed, from which a restart takes it. Each function that
+     * computes a catalog increments that by one. */
     next->epoch = before == NULL ? 1 : before->epoch + 1;
     return sr_system_record_install(store, hash, SR_SYSTEM_CATALOG, next, err);
 }
 
-/* Creates the first catalog, with the secret of an Init. */
+/* Creates the first catalog for the secret in @packed. Its epoch is 1, because readers take 0 to
+ * mean that there is no catalog. */
 static int create_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
                           struct sr_err *err)
 {
@@ -101,26 +118,32 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     return status;
 }
 
+/* A restore or a recovery creates the catalog itself, and does not wait for a leader's Init. Its
+ * signed announcement must already name the signing key, or a later takeover could not distinguish
+ * this cluster's backups from forged ones. */
 int sr_backup_create_catalog(struct sr_store *store, const struct sr_backup_secret *secret,
                              struct sr_err *err)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
     SR_AUTO_WIPE(packed);
     sr_backup_secret_pack(secret, packed);
+    /* This is only the working memory for hashing. The state hash itself is in the store. */
     struct sr_statehash *hash = sr_statehash_new();
     int status = create_catalog(store, hash, (struct sr_bytes){packed, sizeof(packed)}, err);
     sr_statehash_free(hash);
     return status;
 }
 
+/* Creates the catalog. Any leader may generate a secret and propose it, so the first Init in the
+ * log wins, and later ones succeed without an effect. */
 static int apply_init(struct sr_store *store, struct sr_statehash *hash,
-                      const Strongroom__BackupInit *init, enum sr_api_error *ret_error,
-                      struct sr_err *err)
+                      const Strongroom__BackupInit *init, struct sr_err *err)
 {
     struct sr_bytes packed = {init->secret.data, init->secret.len};
     int status = SR_OK;
-    *ret_error = packed.size == SR_BACKUP_SECRET_BYTES ? SR_API_NONE : SR_API_BACKUP_INVALID;
-    if (*ret_error == SR_API_NONE && store->system_records[SR_SYSTEM_CATALOG] == NULL) {
+    if (packed.size != SR_BACKUP_SECRET_BYTES) {
+        status = sr_reject(err, SR_API_BACKUP_INVALID);
+    } else if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
         status = create_catalog(store, hash, packed, err);
     }
     if (packed.size > 0) {
@@ -130,28 +153,32 @@ static int apply_init(struct sr_store *store, struct sr_statehash *hash,
 }
 
 static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
-                          const Strongroom__BackupRotateSecret *rotation,
-                          enum sr_api_error *ret_error, struct sr_err *err)
+                          const Strongroom__BackupRotateSecret *rotation, struct sr_err *err)
 {
     struct sr_bytes packed = {rotation->secret.data, rotation->secret.len};
     SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     SR_AUTO(sr_buf_close) struct sr_buf out = {0};
     uint8_t digest[SR_SHA256_BYTES];
     uint8_t signature[SR_SIGNATURE_BYTES];
-    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL ? SR_API_BACKUP_NO_CATALOG
-                 : packed.size != SR_BACKUP_SECRET_BYTES          ? SR_API_BACKUP_INVALID
-                                                                  : SR_API_NONE;
-    if (*ret_error != SR_API_NONE) {
-        return SR_OK;
+    if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
+        return sr_reject(err, SR_API_BACKUP_NO_CATALOG);
+    }
+    if (packed.size != SR_BACKUP_SECRET_BYTES) {
+        return sr_reject(err, SR_API_BACKUP_INVALID);
     }
     SR_TRY(secret_digest(packed, digest, err));
     SR_TRY(sr_backup_secret_unpack(packed.data, &secret, err));
-    /* The secret starts with the seed. */
+    /* The old key signs the new one, so that a restore can follow the rotations to the latest key.
+     * The packed secret starts with the seed of the signing key. Ed25519 is deterministic, so all
+     * members compute the same signature. */
     SR_TRY(sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
                                   secret->public_key, signature, err));
     SR_SHARED const Strongroom__BackupCatalog *catalog =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
-    *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
+    SR_TRY(sr_reject(err,
+                     sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out)));
+    /* A repeated rotation leaves the catalog unchanged. Its secret must then be dropped, because it
+     * would not match the stored digest. */
     if (out.size > 0) {
         SR_TRY(install_catalog(store, hash, sr_buf_bytes(&out), sr_system_record_secret_new(packed),
                                err));
@@ -189,20 +216,20 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
 }
 
 static int apply_other(struct sr_store *store, struct sr_statehash *hash,
-                       const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
-                       struct sr_err *err)
+                       const Strongroom__BackupChange *command, struct sr_err *err)
 {
     struct sr_buf packed = {0};
     if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
-        *ret_error = SR_API_BACKUP_NO_CATALOG;
-        return SR_OK;
+        return sr_reject(err, SR_API_BACKUP_NO_CATALOG);
     }
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
-    *ret_error = execute(before, command, &packed);
+    SR_TRY(sr_reject(err, execute(before, command, &packed)));
     return replace_catalog(store, hash, &packed, err);
 }
 
+/* A promotion makes the standbys a new cluster. That leaves the existing backups to the old one,
+ * which may still be running. Without a catalog, no backup has been recorded. */
 int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
                               const Strongroom__Promotion *promotion, struct sr_err *err)
 {
@@ -216,6 +243,8 @@ int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
     return replace_catalog(store, hash, &packed, err);
 }
 
+/* Records which backups of superseded clusters this one has read or discarded. The subject keys of
+ * the others must be kept, because they may be the only keys of records that this cluster lacks. */
 int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
                       bool has_missed_sources, struct sr_err *err)
 {
@@ -226,21 +255,24 @@ int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
     sr_backup_execute_inherit(before, added, has_missed_sources, &packed);
-    /* Manifests carry the list. Without a new one, a restored cluster would have to merge or
-     * discard the same remainder again. */
+    /* Make a backup due at once, because its manifest carries the list of inherited backups.
+     * Without it, a restored cluster would have to merge or discard the same old backups again. */
     sr_control_note_change(store);
-    return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
+    return replace_catalog(store, store->apply_context->hash, &packed, err);
 }
 
+/* Records the old cluster's targets as used. An unmounted disk would otherwise pass for a new
+ * target, and the subject keys on it would count as destroyed. */
 int sr_backup_inherit_targets(struct sr_store *store, const struct sr_config_backup *backup,
                               struct sr_err *err)
 {
     struct sr_buf packed = {0};
+    /* A restore or a recovery has just called sr_backup_create_catalog. */
     sr_check(store->system_records[SR_SYSTEM_CATALOG] != NULL);
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
     sr_used_targets_inherit(before, backup, &packed);
-    return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
+    return replace_catalog(store, store->apply_context->hash, &packed, err);
 }
 
 int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from,
@@ -248,20 +280,28 @@ int sr_backup_follow_policy(struct sr_store *store, const struct sr_policy *from
 {
     SR_SHARED const Strongroom__Membership *membership =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
-    if (membership->rehearsal != NULL) { /* which makes no last backup, or any other */
+    /* A dropped target is recorded so that it gets a last backup. A rehearsal, a cluster that was
+     * created as an exercise, writes to no target, so it would never make that backup. */
+    if (membership->rehearsal != NULL) {
         return SR_OK;
     }
     struct sr_buf packed = {0};
+    /* applied_index advances only after the entry, so the current entry has the next index. */
     struct sr_target_change change = {.from = from->backup,
                                       .to = to->backup,
                                       .version = version,
                                       .index = store->apply.applied_index + 1};
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    /* Without a catalog, `before` is empty, and has no target to change. So nothing is
+     * installed. */
     sr_used_targets_follow(before, &change, &packed);
-    return replace_catalog(store, sr_apply_context_of(store)->hash, &packed, err);
+    return replace_catalog(store, store->apply_context->hash, &packed, err);
 }
 
+/* Unread backups of a superseded cluster may have a legal hold, so erasures and purges wait while
+ * this is true. It reads apply's current records, and not the published ones, which lack the
+ * earlier commands of this log entry. */
 bool sr_apply_may_lack_holds(struct sr_store *store)
 {
     SR_SHARED const Strongroom__Membership *membership =
@@ -273,21 +313,22 @@ bool sr_apply_may_lack_holds(struct sr_store *store)
 }
 
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
-                    const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
-                    struct sr_err *err)
+                    const Strongroom__BackupChange *command, struct sr_err *err)
 {
+    /* These two commands install a secret together with the catalog. The others keep the current
+     * secret. */
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_INIT) {
-        return apply_init(store, hash, command->init, ret_error, err);
+        return apply_init(store, hash, command->init, err);
     }
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET) {
         ProtobufCBinaryData secret = command->rotate_secret->secret;
-        int status = apply_rotation(store, hash, command->rotate_secret, ret_error, err);
+        int status = apply_rotation(store, hash, command->rotate_secret, err);
         if (secret.len > 0) {
             sr_secret_wipe(secret.data, secret.len);
         }
         return status;
     }
-    return apply_other(store, hash, command, ret_error, err);
+    return apply_other(store, hash, command, err);
 }
 
 /* ---- Any thread ---- */
@@ -302,6 +343,8 @@ const Strongroom__BackupCatalog *sr_store_catalog(struct sr_store *store)
     return sr_system_record_message(store, SR_SYSTEM_CATALOG);
 }
 
+/* The reference keeps the secret alive if apply rotates it meanwhile. The caller gets a copy, which
+ * it can use for a whole upload. */
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
                            struct sr_err *err)
 {

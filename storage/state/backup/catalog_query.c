@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Validates and queries backup catalogs. These functions only read the catalog passed to them.
+ *
+ * For each target and each kind of backup, full or incremental, the catalog has a chain with the
+ * progress so far, and at most one claim, which names the member that is uploading. Each full
+ * backup has an entry. Commands copy these lists into arrays of a fixed size, rely on their order,
+ * and compare keys without checking their sizes. So a catalog from a disk or a snapshot must be
+ * validated first.
  */
 #include <string.h>
 
@@ -35,6 +41,7 @@ static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
 static bool claims_are_valid(const Strongroom__BackupCatalog *catalog)
 {
     size_t at = 0;
+    /* Each claim uses up its chain, so a second claim for the same chain finds none. */
     for (size_t i = 0; i < catalog->n_claim; i++, at++) {
         const Strongroom__BackupClaim *claim = catalog->claim[i];
         while (at < catalog->n_chain &&
@@ -66,6 +73,7 @@ static bool entries_are_valid(const Strongroom__BackupCatalog *catalog)
 
 static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
 {
+    /* unconfirmed_keys counts the newest of the retired keys, and is used to index them. */
     bool is_valid = catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
                     catalog->unconfirmed_keys <= catalog->n_retired_keys;
     for (size_t i = 0; is_valid && i < catalog->n_retired_keys; i++) {
@@ -79,6 +87,7 @@ static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
 
 bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
 {
+    /* Epoch 0 stands for "no catalog yet", and is never stored. */
     return catalog->epoch > 0 && catalog->public_key.len == SR_SIGNING_BYTES &&
            catalog->wrapping_key_id.len == SR_KEY_ID_BYTES &&
            catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
@@ -125,6 +134,10 @@ const Strongroom__BackupEntry *sr_backup_entry(const Strongroom__BackupCatalog *
     return NULL;
 }
 
+/* The chain of full backups determines the prefix for both kinds. Its prefix_id is 0 until a member
+ * has listed the target. The prefix begins the names of this cluster's objects. It differs from the
+ * cluster's ID if objects that another key has signed were there first, so that the two sets of
+ * backups do not mix. */
 uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const char *target,
                              uint64_t cluster_id)
 {
@@ -132,10 +145,33 @@ uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const cha
     return chain != NULL && chain->prefix_id != 0 ? chain->prefix_id : cluster_id;
 }
 
-uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, const char *target)
+/* Whether the absence of this incremental backup would be a new loss. Those before oldest_sequence
+ * were pruned, and 0 there means that none is left. Those up to lost_sequence are at or before a
+ * known gap, and must not raise another alert. Those after last_sequence are not complete. */
+bool sr_backup_is_expected(const Strongroom__BackupChain *chain, uint64_t sequence)
+{
+    return chain->oldest_sequence != 0 && sequence >= chain->oldest_sequence &&
+           sequence > chain->lost_sequence && sequence <= chain->last_sequence;
+}
+
+/* A restore of the newest state needs the newest full backup and the incremental ones after it, so
+ * a later full backup repairs any loss. Log indexes are compared, because changes of access and
+ * audit entries do not advance the revision. */
+bool sr_backup_has_unrepaired_loss(const Strongroom__BackupCatalog *catalog, const char *target)
 {
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, target, false);
-    if (newest != NULL && newest->missing_ms != 0) {
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
+    return newest != NULL &&
+           (newest->missing_ms != 0 || (chain != NULL && chain->lost_index > newest->index));
+}
+
+/* Both kinds of backups carry the changes of access, so the later chain counts. But an incremental
+ * backup has only the rows that changed, so nothing counts while one that it builds on is missing.
+ * The result is the log index up to which a restore from @target would find those changes, such as
+ * revoked grants and legal holds. */
+uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    if (sr_backup_has_unrepaired_loss(catalog, target)) {
         return 0;
     }
     uint64_t index = 0;
@@ -148,6 +184,11 @@ uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, con
     return index;
 }
 
+/* Returns the revision after which compaction must keep all versions, because some target still
+ * needs them. A target that is more than a day behind the newest backup does not hold compaction
+ * back. If it then misses versions, it gets a full backup instead. The day is measured from the
+ * newest backup, and not from now, so that a cluster that was stopped for longer still keeps its
+ * versions. INT64_MAX means that no target needs any. */
 int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
 {
     int64_t lowest = INT64_MAX;
@@ -162,6 +203,8 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
             sr_backup_chain(catalog, full->target, SR_ARCHIVE_INCREMENTAL);
         const Strongroom__BackupChain *last =
             incremental != NULL && incremental->last_sequence > 0 ? incremental : full;
+        /* Each target is counted once, at its chain of full backups. Its next incremental backup
+         * continues the last one or, if there is none, the full backup. */
         if (full->kind == SR_ARCHIVE_FULL && last->last_sequence > 0 &&
             last->finished_ms + SR_DAY_MS >= newest_ms && last->until_revision < lowest) {
             lowest = last->until_revision;
@@ -170,6 +213,9 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
     return lowest;
 }
 
+/* A target's entries are sorted by sequence, so the last match is the newest. With @tested, only a
+ * backup that has passed a trial restore counts, because the others are not known to be
+ * restorable. */
 const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog *catalog,
                                                 const char *target, bool tested)
 {
@@ -182,6 +228,11 @@ const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog 
     return NULL;
 }
 
+/* A claim has no deadline, because the members' clocks differ. Each member instead measures on its
+ * own clock how long the claim has been unchanged. A renewal or another claim restarts that time.
+ * Claims are numbered from 1, so a zeroed watch matches none. Taking over from a holder that is
+ * only slow is safe, because the new claim gets another sequence, and the old holder's completion
+ * is rejected. */
 bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__BackupClaim *claim,
                            uint64_t now_ns, uint64_t ttl_ns)
 {
@@ -197,6 +248,9 @@ bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__Back
     return now_ns - watch->since_ns >= ttl_ns;
 }
 
+/* The audit entries of a backup must continue those of the backup that it follows, or a restored
+ * audit log would have a gap. That is the last incremental backup if it ends at @since, and
+ * otherwise the last full one. */
 uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const char *target,
                                int64_t since)
 {
@@ -207,6 +261,9 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
     return chain == NULL ? 0 : chain->audit_until;
 }
 
+/* Returns the audit entry after which the next backup at @target continues. Later entries must stay
+ * in the database. If incremental backups are no longer made, their chain is not followed, because
+ * it never advances, and would keep those entries there forever. */
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_incrementals)
 {

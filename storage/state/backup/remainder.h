@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which backups of superseded clusters are remainders (decision 0205).
+ * Decides which backups of superseded clusters are remainders (decision 0205). A cluster is
+ * superseded by a takeover: a restore, a recovery, or a promotion of its standbys. Control rows are
+ * the facts that a takeover must not roll back, such as users and legal holds.
  *
  * After a takeover, the targets still have the old cluster's backups and subject keys. The keys
  * must go, or no erasure could complete. But they can be the only keys of records that the new
@@ -26,10 +28,9 @@
 #include "storage/policy/policy.h"
 #include "storage/state/backup/backups.h"
 
-/* The most entries of SupersededBackups.newest. */
-#define SR_NEWEST_BACKUPS_MAX 2
-
-/* What this cluster lacks of a superseded cluster's backups. A later value includes the earlier. */
+/* What this cluster lacks of a superseded cluster's backups. A later value includes the earlier.
+ * The two kinds of remainders both keep their subject keys, but only an unread one blocks erasures
+ * and purges, because it may have a legal hold. */
 enum sr_remainder {
     SR_REMAINDER_NONE,    /* nothing: they are inherited */
     SR_REMAINDER_RECORDS, /* perhaps records, or their subject keys */
@@ -39,27 +40,36 @@ enum sr_remainder {
 /* Returns the entry for the objects of @cluster_id at @target; NULL: there is none. */
 const Strongroom__SupersededBackups *sr_backup_superseded(const Strongroom__BackupCatalog *catalog,
                                                           const char *target, uint64_t cluster_id);
-/* For the one backup whose manifest has the digest @sha256. */
+/* Returns what this cluster lacks of the one backup whose manifest has the digest @sha256. A member
+ * that lists a target uses this to choose which manifest to report. */
 enum sr_remainder sr_backup_remainder_of_digest(const Strongroom__BackupCatalog *catalog,
                                                 struct sr_bytes sha256);
-/* @backups need not be in @catalog. */
+/* Returns the most that this cluster lacks of any of the newest @backups. @backups need not be in
+ * @catalog. Older backups need no check, because a manifest is chained to the earlier ones. */
 enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
                                       const Strongroom__SupersededBackups *backups);
-/* Whether @target has an unread remainder, or may have one that no member has found yet. */
+/* Whether @target has an unread remainder, or may have one that no member has found yet. The latter
+ * holds from a takeover that could not read all of its sources until a member has surveyed the
+ * target, which means listing the other clusters' backups there. The status uses this to show which
+ * target blocks erasures. */
 bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target);
 /* Whether a cluster that continues the one with @catalog may lack control rows that a target has.
- * It does not read lower generations, so it must survey its targets before it erases anything. */
+ * Its takeover does not read the backups of still earlier clusters, so it must survey its targets
+ * before it erases anything. */
 bool sr_backup_has_missed_sources(const Strongroom__BackupCatalog *catalog);
-/* Whether any target of @backup, which may be NULL, has, or a former one is known to. Nothing
- * irreversible may happen then. False in a rehearsal, which never surveys its targets, and whose
- * erasures destroy only its own copy. */
+/* Whether a target of @backup, which may be NULL, may have an unread remainder, or a former target
+ * is known to have one. Nothing irreversible may happen then, because it could violate a legal
+ * hold. False in a rehearsal, which never surveys its targets, and whose erasures destroy only its
+ * own copy. */
 bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
                               const Strongroom__BackupCatalog *catalog,
                               const struct sr_config_backup *backup);
 
 /* ---- Lists of inherited backups ---- */
 
-/* Owns its entries, and points into itself, so it must not be copied. Zero it first. */
+/* Owns its entries, and points into itself, so it must not be copied. Zero it first. `list` is the
+ * array of pointers that protobuf-c needs, and `slots` is the memory behind it, so that an entry
+ * can outlive the manifest or catalog from which it came. */
 struct sr_inherited {
     Strongroom__InheritedBackup *list[SR_INHERITED_MAX]; /* oldest first */
     size_t count;
@@ -69,24 +79,37 @@ struct sr_inherited {
     } slots[SR_INHERITED_MAX];
 };
 
-/* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry.
- * A digest of another size is ignored. */
+/* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry,
+ * which can only cause more backups to be kept. A digest of the wrong size is ignored, because a
+ * chain without a backup has an empty one. @has_records states that this cluster has the backup's
+ * records and subject keys too, or has discarded them. Without it, the old keys stay. The digest
+ * alone identifies the entry. @cluster_id is the ID in the names of the backup's objects, by which
+ * a member finds them at a target. */
 void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struct sr_bytes sha256,
                       bool has_records);
+/* Calls sr_inherited_add for each of the @count entries of @list. */
 void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedBackup *const *list,
                           size_t count);
 /* Adds all that a cluster inherits by continuing the state that has @catalog: what @cluster_id had
- * inherited, and the last backups that it has recorded. */
+ * inherited, and the last backups that it has recorded. Those need not be read, because a state
+ * that has recorded a backup has all of its contents. */
 void sr_inherited_add_catalog(struct sr_inherited *inherited,
                               const Strongroom__BackupCatalog *catalog, uint64_t cluster_id);
 
 /* ---- Apply: these append the packed next catalog to @ret_packed, as sr_backup_execute does ----
  */
 
+/* Replaces the `superseded` entries of one target by those that a member has just found there.
+ * Returns SR_API_BACKUP_NOT_FOUND if the target has no chain of full backups,
+ * SR_API_BACKUP_CATALOG_FULL, or SR_API_BACKUP_INVALID. The chain is needed because it stores
+ * whether the target is surveyed. A full list rejects the survey instead of dropping an entry,
+ * which might be an unread remainder. */
 enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *catalog,
                                            const Strongroom__BackupSurvey *survey,
                                            struct sr_buf *ret_packed);
-/* Adds @added to the inherited backups. @has_missed_sources is as in the catalog, and only set. */
+/* Adds @added to the inherited backups. @has_missed_sources records that a takeover could not read
+ * all of its sources. False does not clear an earlier such record. Merges and discards pass false,
+ * and must not end the wait for targets that are not surveyed yet. */
 void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
                                const struct sr_inherited *added, bool has_missed_sources,
                                struct sr_buf *ret_packed);

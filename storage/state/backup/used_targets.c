@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Looks up and edits the catalog's list of used targets.
+ * Looks up and edits the backup catalog's list of the targets that have had backups (decision
+ * 0210). The list solves two problems.
+ *
+ * A mount point without its disk looks like a new target, and the subject keys on that disk would
+ * count as destroyed. So a listed target that is empty is treated as failing.
+ *
+ * A target that the policy has dropped would look current to a later restore. So its entry stays,
+ * with the log index of that policy, and the target gets a last backup, whose policy names its
+ * successors.
  */
 #include "storage/state/backup/used_targets.h"
 
@@ -11,18 +19,24 @@
 
 /* ---- Queries ---- */
 
+/* The ID covers the name and the address, so an operator who has replaced a disk can declare it new
+ * by renaming the target. The hash key is fixed, because all members must compute the same ID. */
 uint64_t sr_used_target_id(const struct sr_config_target *target)
 {
     static const uint8_t key[SR_SIPHASH_KEY_BYTES];
-    const char *endpoint = target->endpoint != NULL ? target->endpoint : "";
-    size_t url_size = strlen(target->url);
-    while (url_size > 0 && target->url[url_size - 1] == '/') { /* as in sr_target_same_url */
+    const char *endpoint = target->settings.endpoint != NULL ? target->settings.endpoint : "";
+    size_t url_size = strlen(target->settings.url);
+    /* Trailing slashes do not change the location, so they must not make the target new. */
+    while (url_size > 0 &&
+           target->settings.url[url_size - 1] == '/') { /* as in sr_target_same_url */
         url_size--;
     }
     SR_AUTO(sr_buf_close) struct sr_buf input = {0};
+    /* The terminating zeros separate the parts, so ("ab", "c") differs from ("a", "bc"). */
     sr_buf_append(&input, target->name, strlen(target->name) + 1);
     sr_buf_append(&input, endpoint, strlen(endpoint) + 1);
-    sr_buf_append(&input, target->url, url_size);
+    sr_buf_append(&input, target->settings.url, url_size);
+    /* The lowest bit keeps the ID distinct from an unset field. */
     return sr_siphash(key, sr_buf_bytes(&input)) | 1;
 }
 
@@ -49,6 +63,9 @@ bool sr_used_target_lacks_last_backup(const Strongroom__UsedTarget *used)
 
 /* ---- Editing ---- */
 
+/* Moves the list of the shallow copy @catalog into @space. The original entries are shared with
+ * other threads, and must not change. Unused entries get pointers too, so that find_or_add can
+ * append. This must precede remove_at and find_or_add. */
 static void edit(Strongroom__BackupCatalog *catalog, struct sr_used_targets *space)
 {
     for (size_t i = 0; i < SR_USED_TARGETS_MAX; i++) {
@@ -60,6 +77,8 @@ static void edit(Strongroom__BackupCatalog *catalog, struct sr_used_targets *spa
     catalog->used = space->pointers;
 }
 
+/* Moves the entries, and not the pointers, so that each pointer keeps its own slot. Otherwise the
+ * next append would overwrite the last entry. */
 static void remove_at(Strongroom__BackupCatalog *catalog, size_t position)
 {
     catalog->n_used--;
@@ -89,6 +108,9 @@ static Strongroom__UsedTarget *find_or_add(Strongroom__BackupCatalog *catalog, u
     if (used != NULL) {
         return used;
     }
+    /* The list has space for twice the targets of a policy, so a dropped one can be given up. The
+     * one that was dropped first has had the most time for its last backup. A target of the policy
+     * must stay, or its unmounted disk would pass for a new target. */
     if (catalog->n_used == SR_USED_TARGETS_MAX) {
         remove_at(catalog, find_first_dropped(catalog));
     }
@@ -104,9 +126,13 @@ bool sr_used_targets_record(Strongroom__BackupCatalog *catalog, struct sr_used_t
 {
     edit(catalog, space);
     Strongroom__UsedTarget *used = find_or_add(catalog, completion->target_id, name);
+    /* An upload that began before the target was dropped lacks the new policy, and is no last
+     * backup. */
     if (used->dropped_index != 0 && completion->witnessed_index >= used->dropped_index) {
         used->has_last_backup = true;
     }
+    /* A backup at a dropped target must not count as progress of @name, which may now stand for
+     * another address. */
     return used->dropped_index == 0;
 }
 
@@ -127,26 +153,38 @@ void sr_used_targets_follow(const Strongroom__BackupCatalog *catalog,
     struct sr_used_targets space;
     bool is_changed = false;
     edit(&next, &space);
+    /* The loop runs backward, because a removal moves the later entries. */
     for (size_t i = next.n_used; i-- > 0;) {
         Strongroom__UsedTarget *used = next.used[i];
         bool is_used = used->dropped_index == 0;
+        /* The entry already agrees with the new policy: it is used and listed, or dropped and not
+         * listed. */
         if (is_used == has_target(change->to, used->id)) {
             continue;
         }
         is_changed = true;
         if (is_used && has_target(change->from, used->id)) {
+            /* The index decides which backup is the last one. The version lets the API report which
+             * of the targets that the current policy has dropped still lack that backup. */
             used->dropped_version = change->version;
             used->dropped_index = change->index;
-        } else { /* it is added again, or it is only an old cluster's, which gets no last backup */
+        } else {
+            /* A dropped target that is added again counts as new. Like renaming, that lets an
+             * operator declare a replaced disk. A target in neither policy is only an old
+             * cluster's. No job writes to it, so it could never get a last backup. */
             remove_at(&next, i);
         }
     }
+    /* With empty output, the caller keeps the current catalog. That matters before the cluster has
+     * one, when @catalog is an empty placeholder that must not be installed. */
     if (is_changed) {
         next.epoch++;
         sr_message_append(ret_packed, &next.base);
     }
 }
 
+/* A restored or recovered cluster starts with an empty catalog, but the old cluster's targets have
+ * backups and subject keys. So they count as used before this cluster has stored anything there. */
 void sr_used_targets_inherit(const Strongroom__BackupCatalog *catalog,
                              const struct sr_config_backup *backup, struct sr_buf *ret_packed)
 {

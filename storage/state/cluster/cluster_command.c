@@ -1,6 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies member and alarm commands to a builder of the next membership.
+ * Applies member and alarm commands to the membership, the replicated list of the desired members
+ * (decision 0009). The leader later adjusts the Raft configuration to it. A member is a voter, a
+ * learner, which only receives the log, or a standby, which is a learner in another region.
+ *
+ * A member joins in three commands. An administrator adds its slot. A node then claims the slot,
+ * before it has a data directory. Once it runs, it publishes its attributes and its incarnation,
+ * the random number that identifies its directory. So feature_level is 0 until the claim, and
+ * token_hash is empty after the publication.
+ *
+ * Every node must reach the same result, so nothing here depends on which members are reachable.
+ * The proposer checks that. Commands keep the members sorted by ID, their names and addresses
+ * unique, and at least one voter. They edit a builder, which is discarded after an error, so a
+ * function may reject a command after it has begun to edit.
  */
 #include "storage/state/cluster/cluster_command.h"
 
@@ -17,8 +29,8 @@
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 
-/* The next membership. It points into the current one and the command, copies only the member or
- * alarm that changes, and lives until it is packed. */
+/* The next membership. It points into the current one and the command, copies only the items that
+ * the command edits, and lives until it is packed. */
 struct membership_builder {
     Strongroom__Membership membership;
     Strongroom__MemberInfo *members[SR_MEMBERS_MAX];
@@ -32,6 +44,8 @@ struct membership_builder {
     Strongroom__AlarmInfo alarm;
     Strongroom__Rehearsal rehearsal;
     uint64_t index;
+    /* If this stays false, the epoch does not advance, so a repeated command does not invalidate
+     * the expected_epoch of others. */
     bool changed;
 };
 
@@ -96,6 +110,7 @@ static enum sr_api_error raise_alarm(struct membership_builder *builder,
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
+    /* ID 0 raises the alarm for the entire cluster. */
     if (alarm->member_id != 0 &&
         sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
@@ -105,9 +120,13 @@ static enum sr_api_error raise_alarm(struct membership_builder *builder,
     }
     sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* there are no duplicates */
     builder->alarm = *alarm;
+    /* An alarm can name the log entry that it is about, so that the status shows at which entry a
+     * consistency check found a divergence. Otherwise it gets the one that raises it. */
     if (builder->alarm.index == 0) {
         builder->alarm.index = builder->index;
     }
+    /* A membership with unsorted alarms is invalid, because membership_check.c relies on their
+     * order to exclude duplicates. */
     size_t at = builder->membership.n_alarms++;
     for (; at > 0 && sr_cluster_alarm_is_before(alarm, builder->alarms[at - 1]); at--) {
         builder->alarms[at] = builder->alarms[at - 1];
@@ -222,7 +241,9 @@ static bool edit_member(struct membership_builder *builder, uint64_t id)
     return true;
 }
 
-/* Cancels the reserved slots that have the name or the address of @member. */
+/* Cancels the reserved slots that have the name or the address of @member. A reserved slot lets a
+ * configured node join a restored cluster without a token (decision 0121). If it stayed, it could
+ * be claimed again after the member's removal. */
 static void cancel_reserved(struct membership_builder *builder,
                             const Strongroom__MemberInfo *member)
 {
@@ -274,6 +295,7 @@ static bool is_valid_initial(const Strongroom__Membership *init)
 static enum sr_api_error apply_init(struct membership_builder *builder,
                                     const Strongroom__Membership *init)
 {
+    /* Only the first Init in the log counts, because a later one would undo all changes since. */
     if (builder->membership.epoch > 0) {
         return SR_API_MEMBERSHIP_CHANGED;
     }
@@ -292,9 +314,13 @@ static enum sr_api_error apply_add(struct membership_builder *builder,
                                    const Strongroom__MemberInfo *member)
 {
     const Strongroom__Membership *membership = &builder->membership;
+    /* Only the node itself reports these two fields. With a feature level, the slot would count as
+     * claimed. */
     if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
         return SR_API_MEMBER_INVALID;
     }
+    /* The last SR_REMOVED_MAX removed IDs cannot be reused, because the removed node may still run,
+     * and would be accepted again. */
     if (is_removed(membership, member->id)) {
         return SR_API_MEMBER_REMOVED;
     }
@@ -310,6 +336,8 @@ static enum sr_api_error apply_add(struct membership_builder *builder,
     if (membership->n_members == SR_MEMBERS_MAX) {
         return SR_API_TOO_MANY_MEMBERS;
     }
+    /* This is etcd's limit. Each learner costs the leader a full copy of its replication
+     * traffic. */
     if (is_learner(member) && count_learners(membership) >= SR_LEARNERS_MAX) {
         return SR_API_TOO_MANY_LEARNERS;
     }
@@ -329,6 +357,8 @@ static void drop_alarms(struct membership_builder *builder, uint64_t member_id)
     builder->membership.n_alarms = kept;
 }
 
+/* The list lets the members notify a removed node of its removal. A full list drops its oldest ID,
+ * whose node is then rejected as unknown. */
 static void record_removed(struct membership_builder *builder, uint64_t id)
 {
     if (builder->membership.n_removed == SR_REMOVED_MAX) {
@@ -339,8 +369,10 @@ static void record_removed(struct membership_builder *builder, uint64_t id)
     builder->removed[builder->membership.n_removed++] = id;
 }
 
-/* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
- * without it. Only a member that has started and published itself can have a vote. */
+/* Keeps a removed member in `leaving`, so that a member that starts now can still reach it. Its
+ * vote may be needed until it has left the Raft configuration. A member without a feature level is
+ * omitted because it is not known to have started. One with a token hash has not published itself,
+ * and is not made a Raft voter until then. */
 static void add_leaving(struct membership_builder *builder, Strongroom__MemberInfo *member)
 {
     if (member->feature_level == 0 || member->token_hash.len > 0) {
@@ -360,6 +392,7 @@ static enum sr_api_error apply_remove(struct membership_builder *builder, uint64
     if (at == builder->membership.n_members) {
         return SR_API_MEMBER_NOT_FOUND;
     }
+    /* Without a voter, no further command could be committed. */
     if (builder->members[at]->voter && count_voters(&builder->membership) == 1) {
         return SR_API_NOT_ENOUGH_STARTED;
     }
@@ -368,6 +401,7 @@ static enum sr_api_error apply_remove(struct membership_builder *builder, uint64
     for (; at < builder->membership.n_members; at++) {
         builder->members[at] = builder->members[at + 1];
     }
+    /* A valid membership has alarms only for its members. */
     drop_alarms(builder, id);
     record_removed(builder, id);
     builder->changed = true;
@@ -399,6 +433,9 @@ static enum sr_api_error apply_promote(struct membership_builder *builder, uint6
     if (builder->member.voter) {
         return SR_API_NOT_A_LEARNER;
     }
+    /* A single voter in another region would add its round trip to writes whenever a local voter is
+     * slow. Standbys become voters only together, in a switchover or a promotion of their
+     * region. */
     if (builder->member.standby) {
         return SR_API_MEMBER_IS_STANDBY;
     }
@@ -415,11 +452,12 @@ static enum sr_api_error apply_switchover(struct membership_builder *builder, co
     for (size_t i = 0; i < builder->membership.n_members; i++) {
         Strongroom__MemberInfo *member = &builder->switched[i];
         *member = *builder->members[i];
+        /* An ordinary learner keeps its role. It becomes a voter only by its own promotion. */
         if (is_learner(member)) {
             continue;
         }
         if (member->region[0] == 0) {
-            return SR_API_MEMBER_INVALID; /* it could not become a standby */
+            return SR_API_MEMBER_NO_REGION; /* it could not become a standby */
         }
         bool votes = strcmp(member->region, region) == 0;
         has_standby = has_standby || (votes && member->standby);
@@ -428,6 +466,7 @@ static enum sr_api_error apply_switchover(struct membership_builder *builder, co
         member->standby = !votes;
         builder->members[i] = member;
     }
+    /* A node that claims its slot later must get the role that its region has now. */
     for (size_t i = 0; i < builder->membership.n_reserved; i++) {
         Strongroom__MemberInfo *slot = &builder->switched_slots[i];
         *slot = *builder->membership.reserved[i];
@@ -436,6 +475,7 @@ static enum sr_api_error apply_switchover(struct membership_builder *builder, co
         builder->reserved[i] = slot;
     }
     builder->membership.reserved = builder->reserved;
+    /* Repeating a finished switchover succeeds, although the region no longer has a standby. */
     return has_standby || !builder->changed ? SR_API_NONE : SR_API_REGION_NO_STANDBY;
 }
 
@@ -453,7 +493,8 @@ static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberI
 }
 
 /* Whether @reported comes from a different data directory than the member's. Such a directory lacks
- * the member's Raft votes and acknowledged entries. */
+ * the member's Raft votes and acknowledged entries. If it voted as that member, a leader without
+ * committed writes could be elected (decision 0024). */
 static bool is_other_directory(const Strongroom__MemberInfo *member,
                                const Strongroom__MemberInfo *reported)
 {
@@ -468,6 +509,8 @@ static enum sr_api_error apply_attributes(struct membership_builder *builder,
                                           const Strongroom__MemberInfo *reported)
 {
     Strongroom__MemberInfo *member = &builder->member;
+    /* With the feature level 0, the slot would count as unclaimed, and another node could claim
+     * it. */
     if (!sr_is_member(reported, false) || reported->feature_level == 0 ||
         (member->name[0] != 0 && strcmp(member->name, reported->name) != 0)) {
         return SR_API_MEMBER_INVALID;
@@ -494,6 +537,7 @@ static enum sr_api_error apply_attributes(struct membership_builder *builder,
     member->n_client_urls = reported->n_client_urls;
     member->client_urls = reported->client_urls;
     member->feature_level = reported->feature_level;
+    /* After a publication, no request can match the hash and repeat the claim. */
     member->token_hash = (ProtobufCBinaryData){0};
     cancel_reserved(builder, member);
     member->incarnation = is_first_publish ? reported->incarnation : member->incarnation;
@@ -543,10 +587,13 @@ static enum sr_api_error apply_claim(struct membership_builder *builder,
         return same_claim(&builder->member, reported) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
     }
     error = apply_attributes(builder, reported);
+    /* apply_attributes has cleared the hash, but same_claim needs it until the node publishes. */
     builder->member.token_hash = reported->token_hash;
     return error;
 }
 
+/* Records when a rehearsal, a cluster that was created as an exercise, first committed a write.
+ * That measures the duration of the takeover, so a later leader's report must not replace it. */
 static enum sr_api_error apply_rehearsal_serving(struct membership_builder *builder,
                                                  uint64_t time_ms)
 {
@@ -589,7 +636,9 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REHEARSAL_SERVING:
         return apply_rehearsal_serving(builder, command->rehearsal_serving);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
-        /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
+        /* This is the restart lock, which allows one planned stop at a time (decision 0074). The
+         * command's expected_epoch excludes a concurrent request. Acquiring the lock again starts a
+         * new epoch, so that a delayed release has no effect. */
         builder->changed = builder->membership.restarting != 0 || command->restarting != 0;
         builder->membership.restarting = command->restarting;
         return SR_API_NONE;
@@ -603,9 +652,13 @@ enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
                                      struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
+    /* The proposer has checked at this epoch that the change is safe. Without the comparison, two
+     * removals that are each safe alone could together cost the quorum. */
     if (command->expected_epoch != 0 && command->expected_epoch != membership->epoch) {
         return SR_API_MEMBERSHIP_CHANGED;
     }
+    /* Only Init may create the first membership. A consistency check changes nothing in it, and so
+     * needs none. */
     if (membership->epoch == 0 && command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
         command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
         return SR_API_MEMBERSHIP_UNKNOWN;

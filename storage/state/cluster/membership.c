@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies commands to the membership, and caches what other threads often need from it: the alarms
- * and the feature level.
+ * Connects the membership, the replicated list of members and alarms, to the store.
+ * cluster_command.c computes the next membership, and this file validates and installs it. It also
+ * decides which other commands an alarm blocks, and computes the hash for consistency checks.
+ *
+ * The alarms are needed for each command, so their bits are derived once for each version of the
+ * membership. Apply reads them from its current version, so that all members reject the same
+ * commands. Other threads read the published version, which can be older.
  */
 #include "storage/state/cluster/membership.h"
 
@@ -10,11 +15,14 @@
 
 #include "base/check.h"
 #include "proto/command.h"
+#include "proto/rejection.h"
 #include "storage/state/cluster/cluster_command.h"
 
 /* ---- Validation ---- */
 
-/* Whether more than half of the voters have free disk space. */
+/* Whether more than half of the voters have free disk space. Other members do not count, because no
+ * commit waits for them. Alarms are unique, so no voter is counted twice. The case without voters
+ * is only defensive, because validation has excluded it. */
 static bool quorum_has_space(const Strongroom__Membership *membership)
 {
     size_t voters = 0;
@@ -29,6 +37,12 @@ static bool quorum_has_space(const Strongroom__Membership *membership)
     return voters == 0 || voters - full > voters / 2;
 }
 
+/* Returns the SR_ALARM_* bits for the member @own_id.
+ *
+ * Unlike in etcd, one full disk does not stop all puts, because that would turn a local problem
+ * into an outage (decision 0015). They stop only if no quorum has space, or if the alarm has ID 0,
+ * which is the entire cluster. Likewise, a corrupt standby, which has no vote, stops only itself.
+ * SR_ALARM_CORRUPT_HERE differs between members, so apply must not depend on it. */
 static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own_id)
 {
     unsigned alarms = 0;
@@ -45,6 +59,8 @@ static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own
     return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
 }
 
+/* This runs for a membership from a disk or a snapshot as well as for a new one, so each version
+ * gets its cached fields here. */
 int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
                         struct sr_err *err)
 {
@@ -54,22 +70,27 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
         return sr_err_set(err, SR_CORRUPT, "membership: malformed");
     }
     system_record->epoch = membership->epoch;
-    system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
-    system_record->cached[SR_CLUSTER_FEATURE_LEVEL] = sr_cluster_feature_level(membership);
+    system_record->cached.alarms = alarms_of(membership, store->options.member_id);
+    system_record->cached.feature_level = sr_cluster_feature_level(membership);
     return SR_OK;
 }
 
+/* The API checks the alarms when it admits a call. With this copy, that takes one atomic read, and
+ * no reference to the membership. */
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record)
 {
-    atomic_store(&store->alarms, system_record->cached[SR_CLUSTER_ALARMS]);
+    atomic_store(&store->alarms, system_record->cached.alarms);
 }
 
 /* ---- Apply ---- */
 
-/* The state hash covers how the system records changed. Also hash the ones that are in use now. */
+/* Computes the hash that the members compare to detect that one has diverged. They all do so at the
+ * same point of the log. The running state hash covers only how the system records have changed, so
+ * the records that are in use now are hashed too. The result does not replace the running hash. */
 static int run_consistency_check(struct sr_store *store, struct sr_statehash *hash,
                                  struct sr_err *err)
 {
+    /* applied_index advances only after the entry, so the current entry has the next index. */
     struct sr_store_check check = {.index = store->apply.applied_index + 1,
                                    .revision = store->apply.revision};
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
@@ -82,6 +103,7 @@ static int run_consistency_check(struct sr_store *store, struct sr_statehash *ha
         }
     }
     SR_TRY(sr_statehash_end(hash, check.hash, err));
+    /* Other threads must read the index and the hash of the same check. */
     pthread_mutex_lock(&store->mutex);
     store->check = check;
     pthread_mutex_unlock(&store->mutex);
@@ -109,18 +131,25 @@ static bool is_valid(struct sr_bytes packed)
 
 static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                              const Strongroom__ClusterChange *command, struct sr_reply *reply,
-                             enum sr_api_error *ret_error, struct sr_err *err)
+                             struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     SR_SHARED const Strongroom__Membership *before =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
-    *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
+    SR_TRY(sr_reject(err,
+                     sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed)));
     if (packed.size > 0 && !is_valid(sr_buf_bytes(&packed))) {
-        *ret_error = SR_API_MEMBER_INVALID; /* installing it would stop every node */
-    } else if (packed.size > 0) {
+        /* sr_membership_install would fail with SR_CORRUPT. That would stop every node, and again
+         * at each restart, because the command stays in the log. */
+        return sr_reject(err, SR_API_MEMBER_INVALID);
+    }
+    /* An empty result means that the command has changed nothing, as when it is repeated. */
+    if (packed.size > 0) {
         SR_TRY(sr_membership_install(store, hash, sr_buf_bytes(&packed), err));
     }
-    if (*ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
+    /* The response is built only if a caller on this node waits for it, or it is stored for a
+     * retry. */
+    if (sr_reply_is_open(reply)) {
         SR_SHARED const Strongroom__Membership *after =
             sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
         sr_cluster_pack_response(before, after, command, &reply->buf);
@@ -130,16 +159,17 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
 
 int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      const Strongroom__ClusterChange *command, struct sr_reply *reply,
-                     enum sr_api_error *ret_error, struct sr_err *err)
+                     struct sr_err *err)
 {
     bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     if (is_check) {
         SR_TRY(run_consistency_check(store, hash, err));
     }
-    return update_membership(store, hash, command, reply, ret_error, err);
+    /* A consistency check passes through here too, but leaves the membership as it is. */
+    return update_membership(store, hash, command, reply, err);
 }
 
-/* Whether @command adds to the state. As in etcd, a grant counts as a put. */
+/* Whether a lack of space forbids @command. As in etcd, the grant of a lease counts as a put. */
 static bool has_put(const Strongroom__Command *command)
 {
     return (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
@@ -147,7 +177,9 @@ static bool has_put(const Strongroom__Command *command)
            sr_command_puts(command);
 }
 
-/* The holder of a stolen certificate can raise an alarm, so none may block the response to that. */
+/* Whether @change is part of the response to a stolen certificate. The thief may be able to raise
+ * an alarm, and could otherwise use it to prevent the revocation, or to keep emergency access open.
+ * Reinstating is included because the thief may have revoked the real administrators. */
 static bool locks_out_thief(const Strongroom__V1__PolicyChange *change)
 {
     switch (change->change_case) {
@@ -166,7 +198,10 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
                                           const Strongroom__Command *command)
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    unsigned alarms = system_record == NULL ? 0 : system_record->cached[SR_CLUSTER_ALARMS];
+    unsigned alarms = system_record == NULL ? 0 : system_record->cached.alarms;
+    /* An operator must still be able to log in, clear the alarm, and replace a member, and backups
+     * and the audit log must continue. A ControlInstall is part of a promotion, and cannot be
+     * repeated. */
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
@@ -176,15 +211,19 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
         command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION) {
-        return SR_API_NONE; /* a backup may need it */
+        /* A target's location is recorded before subject keys are stored there, so a backup may
+         * need this command. */
+        return SR_API_NONE;
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
         locks_out_thief(command->policy)) {
         return SR_API_NONE;
     }
+    /* The members' states may differ, so even a delete could have different results on them. */
     if ((alarms & SR_ALARM_CORRUPT) != 0) {
         return SR_API_CORRUPT;
     }
+    /* Deletes and compactions stay possible, because they free space. */
     return (alarms & SR_ALARM_NO_PUTS) != 0 && has_put(command) ? SR_API_NO_SPACE : SR_API_NONE;
 }
 
@@ -193,7 +232,7 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
 unsigned sr_store_feature_level(struct sr_store *store)
 {
     struct sr_system_record *membership = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    unsigned level = membership == NULL ? 0 : membership->cached[SR_CLUSTER_FEATURE_LEVEL];
+    unsigned level = membership == NULL ? 0 : membership->cached.feature_level;
     sr_system_record_unref(membership);
     return level;
 }
@@ -213,6 +252,9 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
     return false;
 }
 
+/* Returns the lowest level, because every member must be able to apply each command. A member that
+ * has never started has level 0, and is skipped, or adding one would lower the cluster's level to
+ * 0. */
 unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)
 {
     unsigned level = UINT_MAX;

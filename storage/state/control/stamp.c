@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes control rows with the stamp of the entry that is being applied.
+ * Writes control rows with the stamp of the entry that is being applied. A control row is one fact
+ * that a takeover from an old backup or disk must not roll back, such as a grant, a legal hold, or
+ * an erasure. A takeover keeps the version with the highest stamp (decision 0202). The stamp starts
+ * with the cluster's generation, its rank among the clusters that have held this store, because the
+ * log indexes of different clusters cannot be compared.
+ *
+ * A removed fact leaves a tombstone, a row without a value. Otherwise an older source would bring
+ * the fact back. Buffers are wiped if their rows can contain password hashes or people's names.
  */
 #include "storage/state/control/stamp.h"
 
@@ -10,9 +17,12 @@
 #include "base/check.h"
 #include "proto/generation.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/state/apply_internal.h"
 #include "storage/state/control/values.h"
+#include "storage/state/core/context.h"
 
+/* When the leader carries out a delayed action, this makes the rows name its requester instead.
+ * Apply resets the author after each command. The text is copied, because the command can free its
+ * owner, such as the request for an erasure. */
 void sr_control_set_author(struct sr_store *store, const char *author)
 {
     struct sr_apply_context *context = store->apply_context;
@@ -28,10 +38,18 @@ static void put_row(struct sr_store *store, struct sr_control_row row)
     Strongroom__Generation generation =
         sr_generation_of(membership, membership->lineage, store->options.cluster_id);
     const struct sr_apply_context *context = store->apply_context;
+    /* applied_index advances only after the entry, so the current entry has the next index. The
+     * start time and the cluster ID order two generations with the same number, such as two
+     * restores of one backup. */
     row.stamp = (struct sr_control_stamp){generation.number, generation.start_ms,
                                           generation.cluster_id, store->apply.applied_index + 1};
+    /* The revision plays no part in a merge. It selects the rows of an incremental backup. */
     row.revision = store->apply.revision;
+    /* The time and the author show the operator who reviews a merge when a change was made, and by
+     * whom. The time comes from the command, so that all members store the same. */
     row.time_ms = context->change_ms;
+    /* There is no author outside a command or a takeover. A longer one is cut, because it can come
+     * straight from a command, and packing a row aborts if its size exceeds 16 bits. */
     if (context->author != NULL) {
         row.author = (struct sr_bytes){(const uint8_t *)context->author,
                                        strnlen(context->author, SR_ACTOR_BYTES_MAX)};
@@ -47,7 +65,8 @@ static void put_stamped(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_B
     put_row(store, row);
 }
 
-/* @list has one row. */
+/* Stamps and stores the one packed row in @list. Unlike put_stamped, this keeps what values.c has
+ * derived: the ID and, for a hold, the revision from which it retains history. */
 static void put_listed(struct sr_store *store, const struct sr_buf *list)
 {
     struct sr_control_row row;
@@ -58,9 +77,12 @@ static void put_listed(struct sr_store *store, const struct sr_buf *list)
 
 /* ---- System records ---- */
 
+/* Stamps the rows that were removed, added, or changed. An unchanged row must keep its stamp, or a
+ * new cluster that merely writes its state again would override its predecessor's later changes. */
 static void stamp_differences(struct sr_store *store, struct sr_buf *before_rows,
                               struct sr_buf *after_rows)
 {
+    /* Merging sorts the lists by ID, as the indexes require. */
     sr_control_merge(before_rows);
     sr_control_merge(after_rows);
     SR_AUTO(sr_control_index_close)
@@ -109,6 +131,7 @@ static void stamp_released(void *arg, const Strongroom__V1__LegalHold *hold)
 {
     const struct hold_change *change = arg;
     uint8_t id[SR_CONTROL_ID_BYTES];
+    /* A hold that was only replaced gets its new row from stamp_placed, and no tombstone. */
     if (sr_hold_set_get(change->after, sr_bytes_from(hold->subject), hold->case_name) == NULL) {
         sr_control_hold_id(hold->subject, hold->case_name, id);
         put_stamped(change->store, id, (struct sr_bytes){0});
@@ -122,6 +145,8 @@ static void stamp_placed(void *store, const Strongroom__V1__LegalHold *hold)
     put_listed(store, &list);
 }
 
+/* There can be 100,000 holds, so the two sets are subtracted directly, and only the holds that
+ * differ are packed as rows. */
 void sr_control_stamp_holds(struct sr_store *store, const struct sr_hold_set *before,
                             const struct sr_hold_set *after)
 {
@@ -137,6 +162,8 @@ static void stamp_subject(struct sr_store *store, Strongroom__ControlValue__Kind
                           const Strongroom__ControlValue *value)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    /* A subject's ID is already the hash of its name. It is used as it is, so that a takeover can
+     * find the subject's key from the row's ID alone. */
     uint8_t id[SR_CONTROL_ID_BYTES] = {(uint8_t)kind};
     memcpy(id + 1, subject_id, SR_SUBJECT_ID_BYTES);
     if (value != NULL) {
@@ -145,6 +172,9 @@ static void stamp_subject(struct sr_store *store, Strongroom__ControlValue__Kind
     put_stamped(store, id, sr_buf_bytes(&packed));
 }
 
+/* A subject, one person's records, is hidden while its erasure can still be canceled. This row and
+ * that of an erasure name the pattern that defines the subject, because a takeover's older state
+ * may lack it. */
 void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
                              const char *pattern, const struct sr_hidden_subject *hidden)
 {
@@ -171,6 +201,9 @@ void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJEC
 
 /* ---- Purges ---- */
 
+/* A purge removes versions of one record from the history. Its row is kept forever too, so it has
+ * only a hash of @key, and the buffer needs no wiping. The scope lets a takeover select the same
+ * versions in another history. */
 void sr_control_stamp_purge(struct sr_store *store, struct sr_bytes key,
                             const Strongroom__V1__PurgeScope *scope)
 {

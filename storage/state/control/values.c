@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Names and lists the control rows of the system records.
+ * Translates users, the policy, and legal holds into control rows, the facts that a takeover from
+ * an old backup or disk must not roll back (docs/formats/control-rows.md). A row's ID is its kind
+ * and a hash of its name. A takeover keeps only the latest row of each ID, so the name determines
+ * which changes override each other. A user's password and grants are separate rows, so that a new
+ * password in one cluster does not undo a revoked role in another.
+ *
+ * Apply lists the rows before and after a command, and stamps those whose bytes differ. So a value
+ * omits progress and revisions of records, which would make an unchanged fact look new. Names are
+ * part of the stored format: if one changed, the rows in older backups would be rejected.
  */
 #include "storage/state/control/values.h"
 
@@ -11,13 +19,17 @@
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_table.h"
 #include "storage/state/auth/users.h"
-#include "storage/state/auth/users_command.h"
-#include "storage/state/policy/purge.h"
+#include "storage/state/auth/users_lists.h"
+#include "storage/state/pending/validate.h"
 
+/* The row of an erasure does not name its person, so a takeover takes the subject's ID from the
+ * row's ID. */
 _Static_assert(SR_CONTROL_ID_BYTES == 1 + SR_SUBJECT_ID_BYTES, "an ID identifies its subject");
 
 /* ---- Names ---- */
 
+/* The name is hashed so that IDs have one size, and so that a tombstone, the permanent row of a
+ * removed fact, does not contain it. */
 void sr_control_id(Strongroom__ControlValue__KindCase kind, struct sr_bytes name,
                    uint8_t ret[SR_CONTROL_ID_BYTES])
 {
@@ -35,6 +47,8 @@ void sr_control_hold_id(ProtobufCBinaryData subject, const char *case_name,
     sr_control_id(SR_CONTROL_KIND(HOLD), sr_buf_bytes(&name), ret);
 }
 
+/* The row of a purge is kept forever, so it has this hash instead of the key, which can name a
+ * person. */
 void sr_control_key_id(struct sr_bytes key, uint8_t ret[SR_CONTROL_KEY_ID_BYTES])
 {
     uint8_t id[SR_CONTROL_ID_BYTES];
@@ -57,7 +71,9 @@ static void append_range(struct sr_buf *name, const Strongroom__ControlPrincipal
     append_part(name, sr_bytes_from(range_end));
 }
 
-/* Whether @value has all of its messages. Only one from another source can lack any. */
+/* Whether @value has all of its messages. Only one from another source can lack any. protobuf-c has
+ * NULL for an absent message, which append_name and the code that installs the row would
+ * dereference. */
 static bool is_complete(const Strongroom__ControlValue *value)
 {
     switch (value->kind_case) {
@@ -84,7 +100,8 @@ static bool is_complete(const Strongroom__ControlValue *value)
     }
 }
 
-/* False: @value has no name. */
+/* Appends the name of the row that has @value. Returns false for an unknown kind, and for an
+ * erasure, whose value must not name the person. */
 static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *value)
 {
     switch (value->kind_case) {
@@ -105,10 +122,14 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
         sr_buf_append_text(name, value->role->name);
         return true;
     case SR_CONTROL_KIND(PERMISSION):
+        /* The type of access is not in the name, so that a later permission for the same range
+         * replaces the earlier one. */
         append_range(name, value->permission->role, value->permission->permission->key,
                      value->permission->permission->range_end);
         return true;
     case SR_CONTROL_KIND(RULE):
+        /* In contrast, a role can have rules of different kinds for one range, and each is granted
+         * and revoked separately. */
         append_range(name, value->rule->role, value->rule->rule->key, value->rule->rule->range_end);
         sr_buf_append_u32(name, (uint32_t)value->rule->rule->kind);
         return true;
@@ -156,6 +177,8 @@ static bool id_of_value(const Strongroom__ControlValue *value, uint8_t ret[SR_CO
 
 /* ---- Values ---- */
 
+/* The packed value can contain a password hash or a person's name, so it is wiped. Only a bug can
+ * fail the check, because values from other sources are validated when they are unpacked. */
 void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf *out)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
@@ -164,6 +187,8 @@ void sr_control_list_value(const Strongroom__ControlValue *value, struct sr_buf 
     sr_control_row_pack(&row, out);
 }
 
+/* The revision, the number of records, and the progress belong to this store. A takeover determines
+ * them again when it repeats the request. */
 Strongroom__HiddenSubject sr_control_request_of(const struct sr_hidden_subject *hidden)
 {
     Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
@@ -183,9 +208,13 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
     Strongroom__ControlValue *value = (Strongroom__ControlValue *)sr_message_unpack_known(
         &strongroom__control_value__descriptor, arena, row->value.data, row->value.size, &cause);
     if (value == NULL) {
+        /* SR_FORMAT means that a later version has written the row, which calls for an upgrade, and
+         * is no corruption. */
         return sr_err_set(err, cause.status == SR_FORMAT ? SR_FORMAT : SR_CORRUPT,
                           "control row of kind %u: %s", row->id[0], cause.text);
     }
+    /* A value under another ID would escape the later rows of its fact, such as a user's deletion.
+     * An erasure has no name in its value, so only its kind can be checked. */
     bool is_own = value->kind_case == SR_CONTROL_KIND(ERASURE)
                       ? row->id[0] == SR_CONTROL_KIND(ERASURE)
                       : id_of_value(value, id) && memcmp(id, row->id, sizeof(id)) == 0;
@@ -217,6 +246,9 @@ struct sr_control_stamp sr_control_policy_stamp(struct sr_bytes rows)
     return find_policy_row(rows, &row) ? row.stamp : (struct sr_control_stamp){0};
 }
 
+/* A takeover calls this after each round of reading, because a later policy may name further
+ * targets. Raising @after makes it follow each policy only once. An invalid policy is ignored here,
+ * because installing its row reports that. */
 bool sr_control_later_policy(struct sr_bytes rows, struct sr_control_stamp *after,
                              struct sr_policy *ret)
 {
@@ -245,6 +277,8 @@ struct messages {
 
 typedef void lister(const void *state, void *message, struct sr_buf *out);
 
+/* The pointer is copied as bytes, because reading it as a void * would violate C's aliasing
+ * rules. */
 static void *message_at(struct messages messages, size_t at)
 {
     void *message;
@@ -255,13 +289,16 @@ static void *message_at(struct messages messages, size_t at)
 static bool are_equal(const ProtobufCMessage *a, const ProtobufCMessage *b, struct sr_buf *scratch)
 {
     sr_buf_clear(scratch);
+    /* protobuf-c cannot compare messages, so both are packed. Only the size of the first is kept,
+     * because the second append can move the buffer. */
     size_t size = sr_message_append(scratch, a).size;
     struct sr_bytes second = sr_message_append(scratch, b);
     return sr_bytes_equal((struct sr_bytes){scratch->data, size}, second);
 }
 
 /* Lists both without their common start and end. A command usually changes one element, and hashing
- * the names of thousands of others would dominate its cost. */
+ * the names of thousands of others would dominate its cost. Equal elements between two changes are
+ * listed too. That is harmless, because the caller compares the rows. */
 static void list_changed(struct messages before, struct messages after, lister *list,
                          struct sr_buf *before_rows, struct sr_buf *after_rows)
 {
@@ -290,11 +327,14 @@ static void list_changed(struct messages before, struct messages after, lister *
 static void list_authentication(const Strongroom__AuthState *state, struct sr_buf *out)
 {
     Strongroom__ControlValue value = SR_CONTROL_VALUE(AUTHENTICATION, authentication, true);
+    /* The row exists only while authentication is enabled, so disabling it leaves a tombstone. */
     if (state->enabled) {
         sr_control_list_value(&value, out);
     }
 }
 
+/* Identifies a user or a role. The revision distinguishes it from a later one with the same name,
+ * to which a merged password or grant must not apply. */
 static Strongroom__ControlPrincipal principal_of(char *name, uint64_t created_revision)
 {
     Strongroom__ControlPrincipal principal = STRONGROOM__CONTROL_PRINCIPAL__INIT;
@@ -377,6 +417,8 @@ void sr_control_list_hold(const Strongroom__V1__LegalHold *hold, struct sr_buf *
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     Strongroom__V1__LegalHold portable = *hold;
+    /* The revision from which a hold retains history differs between stores. It is kept outside the
+     * value, where a merge ignores it. */
     portable.revision = 0;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(HOLD, hold, &portable);
     struct sr_control_row row = {.value = sr_message_append(&packed, &value.base),
@@ -390,12 +432,14 @@ static void list_hold(void *out, const Strongroom__V1__LegalHold *hold)
     sr_control_list_hold(hold, out);
 }
 
+/* NULL is the empty set, so the subtraction visits every hold. */
 void sr_control_list_holds(const struct sr_hold_set *holds, struct sr_buf *out)
 {
     sr_hold_set_subtract(holds, NULL, list_hold, out);
 }
 
-/* The grace period advances every second, and restarts in a takeover anyway. */
+/* The row omits the progress of the grace period. Each advance would otherwise be a change of
+ * access that needs a backup, and a takeover restarts the period anyway. */
 static void list_action(const void *state, void *message, struct sr_buf *out)
 {
     (void)state;
@@ -406,7 +450,8 @@ static void list_action(const void *state, void *message, struct sr_buf *out)
     sr_control_list_value(&value, out);
 }
 
-/* The other fields belong to the records. Some are keys, which an erasure must remove. */
+/* The row has only the definition and the state of the index. The other fields belong to the
+ * records. Some are keys, which an erasure must remove. */
 static void list_index(const void *state, void *message, struct sr_buf *out)
 {
     (void)state;
@@ -421,6 +466,7 @@ static void list_index(const void *state, void *message, struct sr_buf *out)
     sr_control_list_value(&value, out);
 }
 
+/* The settings are one row, because they are valid only as a whole. Version 0 means no policy. */
 static void list_settings(const Strongroom__V1__PolicyState *state, struct sr_buf *out)
 {
     Strongroom__ControlPolicy policy = STRONGROOM__CONTROL_POLICY__INIT;
@@ -454,10 +500,12 @@ void sr_control_list_policy(const Strongroom__V1__PolicyState *before,
                             const Strongroom__V1__PolicyState *after, struct sr_buf *before_rows,
                             struct sr_buf *after_rows)
 {
+    /* Each change of the settings changes the version, so equal versions need no comparison. */
     if (before->version != after->version) {
         list_settings(before, before_rows);
         list_settings(after, after_rows);
     }
+    /* As in list_changed, the unchanged start of the list is not hashed. */
     size_t common = 0;
     while (common < before->n_revoked && common < after->n_revoked &&
            before->revoked[common] == after->revoked[common]) {

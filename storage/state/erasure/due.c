@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Scans the keys, including deleted ones, and skips the rest of a subject at its first recent
- * write.
+ * Finds the subjects whose retention period has passed. A subject is a person whose records share a
+ * key prefix, and its period starts at the last put or delete of any of them. The listing therefore
+ * scans the keys, including deleted ones, and skips the rest of a subject at its first recent
+ * write. The work of a page is bounded, so a page can end within a subject, or list none.
+ *
+ * Requesting an erasure and canceling it both write the subject's records again, which must not
+ * restart the period. Each cancellation therefore leaves an internal key, which leads from its
+ * revision to the versions before the request. Wherever that fails, the later time counts, so a
+ * subject can be listed too late, but not too early. Keys name people, so their buffers are wiped.
  *
  *    page token: the last write so far of the subject that has the next key u64, the next key
  *    internal key "C" REVISION: a canceled erasure. Its value is the revision u64 of the request
@@ -12,27 +19,24 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "proto/erasure.pb-c.h"
 #include "proto/internal_key.h"
+#include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
-#include "storage/state/kv/response.h"
 #include "storage/state/kv/revision.h"
 
-enum {
-    RESPONSE_SUBJECTS = 2,
-    RESPONSE_NEXT_PAGE_TOKEN = 3,
-    DUE_SUBJECT = 1,
-    DUE_LAST_WRITE_MS = 2
-};
+/* The work of opening a scan. Each step opens one, so it is charged even for a subject of which no
+ * key is read. A page would otherwise pass such subjects too cheaply. */
+#define SEEK_WORK 4
 
-/* The work of opening a scan. */
-#define SEEK_WORK              4
-
+/* Has space for the internal prefix, the letter, 16 hexadecimal digits, and the NUL. */
 #define CANCELLATION_KEY_BYTES 32
 /* Bounds the work for one key. Earlier cancellations count as writes. */
 #define CANCELLATIONS_MAX 64
-/* Likewise for all keys of the subject of one command. */
+/* Likewise for all keys of the subject of one command. Apply cannot continue on another page, and
+ * all other writes wait for it. */
 #define CANCELLATIONS_WORK_MAX 100000
 
 struct page {
@@ -42,6 +46,7 @@ struct page {
     struct sr_buf *body;
     struct sr_work work;
     struct sr_buf *next; /* the first key that is not examined yet */
+    /* The last write so far of the subject that has `next`. */
     uint64_t last_write_ms;
 };
 
@@ -73,10 +78,14 @@ static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct s
     SR_TRY(sr_view_get_any(view, name, INT64_MAX, &found, err));
     SR_TRY(sr_view_value(view, name, &found, &value, err));
     int64_t requested = value.size == 8 ? (int64_t)sr_get_u64(value.data) : 0;
+    /* A request precedes its cancellation, and follows the version to find. Any other value is
+     * ignored, so the later time counts. */
     if (requested <= 1 || requested >= version->mod_revision) {
         return SR_NOT_FOUND;
     }
     SR_TRY(sr_view_get_any(view, key, requested - 1, &found, err));
+    /* Apply uses this result too, so it must not rest on a version that other members may have
+     * removed. */
     SR_TRY(sr_view_check_retained(view, key, &found, err));
     *version = found;
     return SR_OK;
@@ -92,6 +101,8 @@ static int note_write(struct sr_view *view, struct sr_bytes key, struct sr_versi
     if (status == SR_NOT_FOUND) { /* other members may have removed it already */
         return SR_OK;
     }
+    /* A cancellation rewrites an existing record, so it never makes a first version or a tombstone.
+     * Looking behind one only lowers the time, which is pointless once that is not the latest. */
     for (int i = 0; status == SR_OK && i < cancellations_max && version.version > 1 &&
                     version.time_ms > *last_write_ms;
          i++) {
@@ -115,9 +126,12 @@ int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint
     *ret_ms = 0;
     SR_TRY(sr_view_last_purge(view, keys->begin, INT64_MAX, &erased, err));
     SR_TRY(sr_scan_open(view, keys, INT64_MAX, NULL, &scan, err));
+    /* A delete before the compact revision may be retained, and then counts. note_write skips the
+     * others, which only some members still store. */
     sr_scan_include_compacted(scan);
     int status = SR_OK;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
+        /* The deletes of an earlier erasure are not writes of the subject. */
         if (version.time_ms > *ret_ms && (!version.tombstone || version.mod_revision > erased)) {
             SR_TRY(note_write(view, key, version, work.left > 0 ? CANCELLATIONS_MAX : 0, &work,
                               ret_ms, err));
@@ -126,6 +140,8 @@ int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
+/* An erasure removes all records of @subject, so a rule counts even if it matches only some of
+ * them. record_period, in contrast, needs a rule that matches the given key or prefix itself. */
 uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subject)
 {
     uint64_t period_ms = 0;
@@ -166,6 +182,8 @@ uint64_t sr_record_retained_until(const struct sr_policy *policy, struct sr_byte
     return period_ms > 0 && last_write_ms > 0 ? last_write_ms + period_ms : 0;
 }
 
+/* Returns the prefix of @key that names its subject, or an empty one. Subject patterns do not
+ * overlap, so the first match is the only one. */
 static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_bytes key)
 {
     size_t size = 0;
@@ -175,13 +193,16 @@ static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_byte
     return (struct sr_bytes){key.data, size};
 }
 
-/* Returns the time before which the last write of a due @subject is. The longest period of any of
- * its keys applies. */
+/* Returns the time before which the last write of @subject must be for it to be due. The longest
+ * period of any of its keys applies. Returns 0, so that it is never due, if it has a legal hold, or
+ * if no rule covers the entire subject: its other records would have no period that could pass. */
 static uint64_t deadline_of(const struct page *page, struct sr_bytes subject)
 {
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(page->view);
     uint64_t period_ms = sr_subject_period(page->policy, subject);
     bool is_covered = record_period(page->policy, subject) > 0;
+    /* A period that reaches back before 1970 would make the subtraction wrap, and every subject
+     * due. */
     return is_covered && period_ms < page->now_ms && !sr_hold_set_protects(retention.holds, subject)
                ? page->now_ms - period_ms
                : 0;
@@ -194,7 +215,9 @@ static void set_key(struct sr_buf *out, struct sr_bytes head, uint8_t last)
     sr_buf_append_u8(out, last);
 }
 
-/* Advances to the next subject. Errors as for sr_scan_step. */
+/* Moves page->next to the prefix of the next subject. The key that was found is thus read again, by
+ * a scan that ends with that subject. SR_AGAIN: the page's work is used up. SR_NOT_FOUND: there are
+ * no more keys. */
 static int find_subject(struct page *page, struct sr_scan *scan, struct sr_err *err)
 {
     for (;;) {
@@ -209,6 +232,32 @@ static int find_subject(struct page *page, struct sr_scan *scan, struct sr_err *
     }
 }
 
+/* Protobuf merges concatenated messages, so each subject is packed as a response of its own while
+ * its name is still valid. */
+static void append_subject(const struct page *page, struct sr_bytes subject)
+{
+    Strongroom__V1__DueSubject due = STRONGROOM__V1__DUE_SUBJECT__INIT;
+    due.subject = sr_binary_from(subject);
+    due.last_write_ms = page->last_write_ms;
+    Strongroom__V1__ListDueResponse part = STRONGROOM__V1__LIST_DUE_RESPONSE__INIT;
+    part.subjects = (Strongroom__V1__DueSubject *[]){&due};
+    part.n_subjects = 1;
+    sr_message_append(page->body, &part.base);
+}
+
+/* A page can end inside a subject, so the token also carries the latest write seen so far. The
+ * token is not authenticated. A false one changes only its sender's listing, which erases
+ * nothing. */
+static void append_token(const struct page *page)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf token = {0};
+    sr_buf_append_u64(&token, page->last_write_ms);
+    sr_buf_append(&token, page->next->data, page->next->size);
+    Strongroom__V1__ListDueResponse part = STRONGROOM__V1__LIST_DUE_RESPONSE__INIT;
+    part.next_page_token = sr_binary_from(sr_buf_bytes(&token));
+    sr_message_append(page->body, &part.base);
+}
+
 /* Lists @subject if it is due. @scan has the rest of its keys. SR_AGAIN: the page is full. */
 static int check_subject(struct page *page, struct sr_bytes subject, struct sr_scan *scan,
                          struct sr_err *err)
@@ -220,41 +269,45 @@ static int check_subject(struct page *page, struct sr_bytes subject, struct sr_s
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_step(scan, &page->work, &key, &version, err);
+        /* The deletes of an erasure do not count, or an erased subject would become due again. */
         if (status == SR_OK && (!version.tombstone || version.mod_revision > erased)) {
             SR_TRY(note_write(page->view, key, version, CANCELLATIONS_MAX, &page->work,
                               &page->last_write_ms, err));
         }
     }
+    /* The scan has reached the end of the subject without finding a recent write. If no write has
+     * counted, as for an erased subject, there is nothing to list. */
     if (status == SR_NOT_FOUND && page->last_write_ms > 0) {
-        size_t item = sr_response_begin(page->body, SR_RESPONSE_BYTES(RESPONSE_SUBJECTS));
-        size_t name = sr_response_begin(page->body, SR_RESPONSE_BYTES(DUE_SUBJECT));
-        sr_buf_append(page->body, subject.data, subject.size);
-        sr_response_end(page->body, name);
-        sr_response_number(page->body, SR_RESPONSE_NUMBER(DUE_LAST_WRITE_MS),
-                           (int64_t)page->last_write_ms);
-        sr_response_end(page->body, item);
+        append_subject(page, subject);
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-/* Passes a subject, or the keys before one. Errors as for sr_scan_step. */
+/* Passes a subject, or the keys before one. Each step opens a new scan, which is how the rest of a
+ * subject is skipped. The statuses are those of find_subject. */
 static int advance(struct page *page, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf begin = {0};
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    /* The start is copied, because page->next changes while it is in use. */
     sr_buf_append(&begin, page->next->data, page->next->size);
     sr_check(begin.data != NULL);
     struct sr_interval keys = {sr_buf_bytes(&begin), SR_NO_END};
     struct sr_bytes subject = subject_of(page->policy, keys.begin);
     if (subject.size > 0) {
+        /* A subject ends with a slash, so this is the first key after all of its own. */
         set_key(page->next, (struct sr_bytes){subject.data, subject.size - 1}, '/' + 1);
         keys.end = sr_buf_bytes(page->next);
     }
     SR_TRY(sr_scan_open(page->view, &keys, INT64_MAX, NULL, &scan, err));
+    /* A delete counts as a write, and the history of a deleted record may still be retained. Unlike
+     * the writer's view in sr_due_last_write, a reader's returns the tombstones before the compact
+     * revision without a further option. */
     sr_scan_include_deleted(scan);
     int status =
         subject.size > 0 ? check_subject(page, subject, scan, err) : find_subject(page, scan, err);
     if (status == SR_AGAIN) {
+        /* Appending a zero byte gives the smallest key after the last examined one. */
         set_key(page->next, sr_scan_position(scan), 0);
     }
     SR_TRY(status);
@@ -268,6 +321,8 @@ int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t n
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf next = {0};
     struct page page = {view, policy, now_ms, body, {.left = SR_READ_BATCH_KEYS}, &next, 0};
+    /* The first page starts at the smallest key, one zero byte. The key in a token can be one byte
+     * longer than a real one, because advance appends a byte. */
     if (token.size == 0) {
         sr_buf_append_u8(&next, 0);
     } else if (token.size > 8 && token.size <= 8 + SR_KEY_BYTES_MAX + 1) {
@@ -276,15 +331,13 @@ int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t n
     } else {
         return SR_INVALID;
     }
+    /* Without a rule, no subject can be due, so the scan is skipped. */
     int status = policy->storage.retention_count > 0 ? SR_OK : SR_NOT_FOUND;
     while (status == SR_OK) {
         status = advance(&page, err);
     }
     if (status == SR_AGAIN) {
-        size_t content = sr_response_begin(body, SR_RESPONSE_BYTES(RESPONSE_NEXT_PAGE_TOKEN));
-        sr_buf_append_u64(body, page.last_write_ms);
-        sr_buf_append(body, next.data, next.size);
-        sr_response_end(body, content);
+        append_token(&page);
     }
     return status == SR_AGAIN || status == SR_NOT_FOUND ? SR_OK : status;
 }

@@ -1,7 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies commands to the erasure state. Each works on a builder, and touches keys only once it can
- * no longer be rejected. Patterns can only be added, because values depend on them.
+ * Applies commands to the erasure state (decision 0062). A subject is a person whose records share
+ * a key prefix, which matches a pattern, and are encrypted with one subject key. Erasing the
+ * subject destroys that key, which makes the records unreadable even in locked backups.
+ *
+ * Apply only deletes the records and marks the key in the subject table. Each key holder, a member
+ * or a backup target, then destroys its copy, and a later command reports that. An erasure is
+ * complete when all have, including former holders such as a removed member's disk. Legacy values,
+ * which were written before their pattern, have no subject key, and are compacted away instead.
+ *
+ * Each command edits a builder, which a rejection discards. Changes to the records and the table
+ * cannot be undone, so they come after the last check. The state and the table are always in the
+ * same key epoch, a counter by which a put detects that keys have changed since it was encrypted.
+ * Random bytes and times come from the command, because all members must compute the same keys.
+ * Patterns can only be added, because the stored values depend on them.
  */
 #include <string.h>
 
@@ -9,24 +21,28 @@
 #include "base/check.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/command.h"
+#include "proto/erasure.pb-c.h"
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "proto/subject.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/index/entries.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/state/apply_internal.h"
+#include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
+#include "storage/state/core/context.h"
 #include "storage/state/erasure/due.h"
-#include "storage/state/erasure/erasure_state.h"
+#include "storage/state/erasure/erasure_command.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/legacy.h"
 #include "storage/state/erasure/sweep.h"
 #include "storage/state/index/build.h"
-#include "storage/state/kv/response.h"
+#include "storage/state/kv/revision.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/subject/erasure_state.h"
 
 /* The next erasure state. It borrows from the command, and from a copy of the current state, which
  * it edits. */
@@ -48,14 +64,18 @@ struct erasure_builder {
     bool repeats_erasure; /* of another cluster, where its grace period has passed */
 };
 
-/* Whether a new key epoch can begin with @random. */
+/* Whether a new key epoch can begin with @random. Epochs are compared by their order, so the
+ * counter must not wrap. The state and the subject table each count the epochs themselves, so they
+ * must start from the same one. */
 static inline bool may_advance(const struct erasure_builder *builder, ProtobufCBinaryData random)
 {
     return random.len == SR_KEY_BYTES && builder->state.key_epoch < UINT32_MAX &&
            builder->state.key_epoch == builder->store->apply.subjects.epoch;
 }
 
-/* Follows the table into the key epoch that a command with @random has started. */
+/* Follows the table into the key epoch that a command with @random has started. The tag
+ * distinguishes two histories, such as two restores of one backup, that reach the same epoch with
+ * different keys. */
 static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData random)
 {
     uint8_t tag[SR_KEY_BYTES];
@@ -77,56 +97,54 @@ static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData ran
  * hash follows it.
  */
 
-enum { RESPONSE_ERASURE = 2, RESPONSE_HIDDEN = 3 };
-
 struct step {
     struct erasure_builder *builder;
     struct sr_change change;
     const Strongroom__ErasureErase *command;
     uint64_t wall_ms;
     struct sr_reply *reply;
-    enum sr_api_error error;
     struct sr_subjects *table;
     struct sr_subject subject;
-    const struct sr_hidden_subject
-        *hidden; /* from the current erasure state; NULL: it is visible */
+    /* The request that hid the subject before this step; NULL: it was visible. */
+    const struct sr_hidden_subject *hidden;
     struct sr_interval keys;
     uint8_t end[SR_KEY_BYTES_MAX];
 };
 
-/* Validate the command, and locate its subject. */
 static enum sr_api_error prepare(struct step *step)
 {
     const Strongroom__ErasureErase *command = step->command;
     struct sr_bytes subject = sr_bytes_from(command->subject);
+    /* The name must be exactly one subject, because its records share one key, and cannot be erased
+     * in part. UINT32_MAX selects the patterns of all epochs. A match is never longer than a key,
+     * so it fits in step->end. */
     if (subject.size == 0 ||
         sr_subject_patterns_match(step->change.patterns, subject, UINT32_MAX) != subject.size) {
         return SR_API_NOT_A_SUBJECT;
     }
     if (command->reason[0] == 0 || strlen(command->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
-        return SR_API_ERASURE_REASON;
+        return SR_API_REASON_INVALID;
     }
     if (strlen(command->requester) > SR_ACTOR_BYTES_MAX) {
         return SR_API_ERASURE_INVALID;
     }
+    /* A subject ends with a slash, so raising that byte gives the end of its key range. */
     memcpy(step->end, subject.data, subject.size);
     step->end[subject.size - 1] = '/' + 1;
     step->keys = (struct sr_interval){subject, {step->end, subject.size}};
     step->subject = sr_subject_named(sr_view_cipher(step->change.view), subject);
     step->hidden = sr_view_find_hidden(step->change.view, subject);
+    /* Even a subject without a key needs a row, which marks it as hidden or erased. */
     if (!sr_subjects_has_space(step->table, step->subject.id)) {
         return SR_API_TOO_MANY_SUBJECTS;
     }
     return may_advance(step->builder, command->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
 }
 
-static void reply_with(const struct step *step, unsigned field, const ProtobufCMessage *message)
+static void reply_with(const struct step *step, const Strongroom__V1__EraseResponse *response)
 {
     if (sr_reply_is_open(step->reply)) {
-        struct sr_buf *buf = &step->reply->buf;
-        size_t content = sr_response_begin(buf, (uint8_t)SR_RESPONSE_BYTES(field));
-        sr_message_append(buf, message);
-        sr_response_end(buf, content);
+        sr_message_append(&step->reply->buf, &response->base);
     }
 }
 
@@ -134,22 +152,26 @@ static void reply_hidden(const struct step *step, const struct sr_hidden_subject
 {
     Strongroom__HiddenSubject message = sr_grace_period_describe(
         &step->builder->state, sr_policy_current(step->change.store), hidden);
-    reply_with(step, RESPONSE_HIDDEN, &message.base);
+    Strongroom__V1__EraseResponse response = STRONGROOM__V1__ERASE_RESPONSE__INIT;
+    response.hidden = &message;
+    reply_with(step, &response);
 }
 
 /* Charges for the subject's records. Only a request can be too large: a hidden subject cannot grow,
- * and its erasure must end one way or the other. */
+ * and its erasure must end one way or the other. A step that only exceeds what is left for its log
+ * entry is still rejected, because it is then proposed again. */
 static int charge(struct step *step, bool rewrites, struct sr_err *err)
 {
-    int status = sr_cost_subject(step->change.cost, &step->keys, rewrites, err);
-    step->error = sr_cost_error(step->change.cost);
-    if (step->error == SR_API_TOO_EXPENSIVE) {
-        step->error = step->hidden == NULL ? SR_API_SUBJECT_TOO_LARGE : SR_API_NONE;
+    SR_TRY(sr_cost_subject(step->change.cost, &step->keys, rewrites, err));
+    enum sr_api_error error = sr_cost_error(step->change.cost);
+    if (error == SR_API_TOO_EXPENSIVE) {
+        return step->hidden == NULL ? sr_reject(err, SR_API_SUBJECT_TOO_LARGE) : SR_OK;
     }
-    return status;
+    return sr_reject(err, error);
 }
 
-/* Empty only if a takeover repeats the erasure of a subject without records. */
+/* Returns the pattern of the subject. Its control rows, from which a takeover repeats the step,
+ * name that, because an older state may lack the pattern. */
 static const char *pattern_of(const struct step *step)
 {
     const Strongroom__SubjectPattern *pattern =
@@ -177,7 +199,7 @@ static uint64_t retained_until(const struct step *step, uint64_t last_write_ms)
 
 static void audit_erasure(const struct step *step, uint64_t records, uint64_t last_write_ms)
 {
-    struct sr_audit_context *audit = &step->change.store->apply_context->audit;
+    struct sr_audit_context *audit = step->change.store->apply_context->audit;
     audit->has_erasure = true;
     audit->erasure = (struct sr_audit_destruction){records, retained_until(step, last_write_ms)};
 }
@@ -195,20 +217,19 @@ static int rewrite(struct sr_change *change, struct sr_bytes key, struct sr_err 
 }
 
 /* Hides the visible subject as @hidden describes, or shows the hidden one. Watchers get an event
- * for each record: a delete or a put (events.c). */
+ * for each record: a delete or a put (events.c). The records are written again only to cause those
+ * events, without which the person would stay in the caches of clients. */
 static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_err *err)
 {
     Strongroom__ErasureState *state = &step->builder->state;
     SR_TRY(charge(step, true, err));
-    if (step->error != SR_API_NONE) {
-        return SR_OK;
-    }
     SR_TRY(find_last_write(step, &hidden.last_write_ms, err));
     SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
     hidden.records = step->change.events;
     if (step->hidden == NULL) {
         audit_erasure(step, hidden.records, hidden.last_write_ms);
     } else if (hidden.records > 0) {
+        /* Without this note, the rewritten records would restart the subject's retention period. */
         SR_TRY(sr_due_note_cancellation(&step->change, step->hidden->revision, err));
     }
     hidden.revision = sr_change_revision(&step->change);
@@ -216,6 +237,8 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
                      hidden.revision);
     sr_control_stamp_hidden(step->change.store, step->subject.id, pattern_of(step),
                             step->hidden == NULL ? &hidden : NULL);
+    /* No key is destroyed, so the new epoch keeps the key from which new subject keys are
+     * derived. */
     sr_subjects_advance(step->table, NULL);
     enter_epoch(state, step->command->random);
     sr_count(&step->builder->store->metrics.erasure_requests, step->hidden == NULL);
@@ -223,7 +246,8 @@ static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_
     return sr_change_end(&step->change, err);
 }
 
-/* The node that received the request may have had an older policy. */
+/* Returns the longer of the request's period and the policy's. The node that received the request
+ * may have had an older policy. */
 static uint64_t grace_period_of(const struct step *step)
 {
     const struct sr_policy *policy = sr_policy_current(step->change.store);
@@ -231,6 +255,8 @@ static uint64_t grace_period_of(const struct step *step)
     return step->command->grace_period_ms > min_ms ? step->command->grace_period_ms : min_ms;
 }
 
+/* Starts the grace period, in which the records are unreadable, but the erasure can be canceled.
+ * Without it, one stolen certificate could make all backups unreadable in seconds. */
 static int hide(struct step *step, struct sr_err *err)
 {
     if (step->hidden != NULL) { /* the first request keeps its requester and its due date */
@@ -243,10 +269,11 @@ static int hide(struct step *step, struct sr_err *err)
                                         .reason = step->command->reason,
                                         .time_ms = step->wall_ms,
                                         .grace_period_ms = grace_period_of(step)};
+    /* This date is only an estimate for clients. The period itself runs on the replicated clock of
+     * grace_period.c. */
     request.due_ms = step->command->checked_ms + request.grace_period_ms;
     if (!sr_subjects_can_hide(step->table, &request)) {
-        step->error = SR_API_TOO_MANY_HIDDEN;
-        return SR_OK;
+        return sr_reject(err, SR_API_TOO_MANY_HIDDEN);
     }
     return toggle(step, request, err);
 }
@@ -261,13 +288,19 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     request.range_end = (ProtobufCBinaryData){entry->subject.len, step->end};
     SR_TRY(sr_change_delete_range(&step->change, &request, &unwanted, err));
     entry->records = step->change.events;
+    /* Index entries are not encrypted with the subject key, and stay in the free pages of the
+     * database. This schedules the rotation of the data key, which makes them unreadable. */
     sr_entries_note_erasure(step->change.store, step->keys.begin, step->wall_ms);
+    /* The marker lets compaction remove the subject's history, even if a retention rule covers
+     * it. */
     sr_change_purge(&step->change, SR_PURGE_SUBJECT, step->keys.begin, INT64_MAX);
     entry->revision = sr_change_revision(&step->change);
     return sr_change_end(&step->change, err);
 }
 
-/* Remove the values that the subject's key does not protect, and record that backups have them. */
+/* Compacts away the values that the subject's key does not protect, and records that backups may
+ * have them. A member reports the erasure as done only after it has compacted its database up to
+ * compacted_revision, and truncated its log up to key_index. */
 static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entry,
                          struct sr_err *err)
 {
@@ -287,6 +320,7 @@ static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entr
         return SR_OK;
     }
     builder->state.compacted_revision = entry->revision;
+    /* The Raft log may have the values too, up to this entry. */
     builder->state.key_index = builder->legacy.index;
     return sr_compact(builder->store, step->change.hash, entry->revision, err);
 }
@@ -308,20 +342,20 @@ static int destroy(struct step *step, struct sr_err *err)
     struct erasure_builder *builder = step->builder;
     Strongroom__ErasureState *state = &builder->state;
     Strongroom__ErasureEntry *entry = &builder->entry;
-    /* A takeover only repeats what another cluster has decided with the holds that it had. */
+    /* Unread backups of a superseded cluster may have a legal hold on this subject. A takeover only
+     * repeats what another cluster has decided with the holds that it had. */
     if (!builder->repeats_erasure && sr_apply_may_lack_holds(builder->store)) {
-        step->error = SR_API_REMAINDER_UNREAD;
-        return SR_OK;
+        return sr_reject(err, SR_API_REMAINDER_UNREAD);
     }
     SR_TRY(charge(step, false, err));
-    if (step->error != SR_API_NONE) {
-        return SR_OK;
-    }
+    /* The targets keep their oldest keys until all targets and standby regions have this log index.
+     * Otherwise the erasure could be complete, although a takeover would lack it. */
     state->erasure_index = builder->store->apply.applied_index + 1;
     strongroom__erasure_entry__init(entry);
     entry->number = ++state->erasures;
     entry->subject = step->command->subject;
     entry->time_ms = step->wall_ms;
+    /* This and find_last_write examine the records, so they must precede the deletion. */
     SR_TRY(sr_legacy_describe_erasure(&step->change, state, &step->keys, entry, err));
     uint64_t last_write_ms = 0;
     SR_TRY(find_last_write(step, &last_write_ms, err));
@@ -329,23 +363,32 @@ static int destroy(struct step *step, struct sr_err *err)
     SR_TRY(delete_records(step, entry, err));
     audit_erasure(step, entry->records, last_write_ms);
     SR_TRY(remove_legacy(step, entry, err));
+    /* The failure message of an index can name one of the subject's keys. */
     SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
+    /* The request of a hidden subject was counted when it was hidden. */
     sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
+    /* The row of the request names the person, so a tombstone replaces it. */
     if (step->hidden != NULL) {
         sr_control_stamp_hidden(builder->store, step->subject.id, NULL, NULL);
     }
     sr_control_stamp_erasure(builder->store, step->subject.id, pattern_of(step));
-    /* A restore of any backup needs the row in order to omit legacy values. */
+    /* A restore of any backup needs the row in order to omit legacy values. Revision 0 makes the
+     * subject count as present in all backups, so that no sweep removes the row while they
+     * exist. */
     entry->had_key = sr_subjects_erase(step->table, step->subject.id, step->command->random.data,
                                        entry->has_copies ? 0 : entry->revision);
     enter_epoch(state, step->command->random);
     entry->key_epoch = state->key_epoch;
+    /* A full list does not block the erasure. The state then records only the first epoch that the
+     * list omits, from which on all erasures count as incomplete. */
     if (can_list(state, entry)) {
         builder->pending[state->n_pending++] = entry;
     } else if (state->unlisted_epoch == 0) {
         state->unlisted_epoch = state->key_epoch;
     }
-    reply_with(step, RESPONSE_ERASURE, &entry->base);
+    Strongroom__V1__EraseResponse response = STRONGROOM__V1__ERASE_RESPONSE__INIT;
+    response.erasure = entry;
+    reply_with(step, &response);
     return SR_OK;
 }
 
@@ -357,23 +400,55 @@ static int check_unchanged(struct step *step, struct sr_err *err)
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     struct sr_bytes key;
     struct sr_version version;
+    /* The scan below has no limit of its own, so a subject that is too large is rejected first. */
+    const struct sr_work uncharged = step->change.cost->work;
     SR_TRY(charge(step, false, err));
     SR_TRY(sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err));
+    /* A delete is a change too, and retention can keep one from before the compact revision. */
     sr_scan_include_compacted(scan);
-    int status = SR_OK;
-    while (status == SR_OK && step->error == SR_API_NONE) {
-        status = sr_scan_next(scan, &key, &version, err);
-        if (status == SR_OK && version.mod_revision > step->command->unchanged_since) {
-            status = sr_view_check_retained(step->change.view, key, &version, err);
-            step->error = status == SR_OK ? SR_API_SUBJECT_CHANGED : SR_API_NONE;
-            status = status == SR_NOT_FOUND ? SR_OK : status;
+    for (;;) {
+        int status = sr_scan_next(scan, &key, &version, err);
+        if (status == SR_NOT_FOUND) {
+            /* Hiding or destroying charges for the same records. Two charges would reject a subject
+             * that can be erased without the condition. */
+            step->change.cost->work = uncharged;
+            return SR_OK;
+        }
+        SR_TRY(status);
+        if (version.mod_revision <= step->command->unchanged_since) {
+            continue;
+        }
+        /* Members remove compacted versions at different times. Only a version that all of them
+         * still have may cause a rejection, or their states would diverge. */
+        status = sr_view_check_retained(step->change.view, key, &version, err);
+        if (status != SR_NOT_FOUND) {
+            SR_TRY(status);
+            return sr_reject(err, SR_API_SUBJECT_CHANGED);
         }
     }
-    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Ends the grace period of the hidden subject early, at the request of a second approver. The
+ * argument `true` also admits a privacy officer, besides the administrators. The requester never
+ * counts, or one stolen certificate could skip the period. */
+static int confirm(struct step *step, struct sr_err *err)
+{
+    if (!sr_policy_may_confirm(step->change.store, step->hidden->requester,
+                               step->command->requester, true)) {
+        return sr_reject(err, SR_API_SECOND_APPROVER);
+    }
+    int64_t reviewed = step->command->unchanged_since;
+    if (reviewed > 0 && step->hidden->revision > reviewed) {
+        /* The caller has reviewed an earlier request. */
+        return sr_reject(err, SR_API_SUBJECT_CHANGED);
+    }
+    return destroy(step, err);
 }
 
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
+    /* The takeover has already checked the holds, some of which do not prevent an earlier
+     * erasure. */
     if (step->builder->repeats_erasure) {
         return destroy(step, err);
     }
@@ -381,63 +456,65 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     SR_AUTO(sr_retention_close)
     struct sr_retention retention = sr_view_retention(step->change.view);
     bool is_held = sr_hold_set_protects(retention.holds, step->keys.begin);
+    /* A legal hold is checked at each step, because it can be placed during the grace period. A
+     * cancellation destroys nothing, and stays possible. */
     if (is_held && kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
-        step->error = SR_API_SUBJECT_HELD;
-    } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE && hidden == NULL &&
-               step->command->unchanged_since > 0) {
-        SR_TRY(check_unchanged(step, err));
-    }
-    if (step->error != SR_API_NONE) {
-        return SR_OK;
+        return sr_reject(err, SR_API_SUBJECT_HELD);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        /* Hiding has rewritten the records, so a repeated request would fail this check because of
+         * the first one. */
+        if (hidden == NULL && step->command->unchanged_since > 0) {
+            SR_TRY(check_unchanged(step, err));
+        }
+        /* A repeated request never destroys a hidden subject, even if the policy no longer has a
+         * grace period. That would bypass the second approver. */
         return hidden != NULL || grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
     }
     if (hidden == NULL) {
-        step->error = SR_API_SUBJECT_NOT_HIDDEN;
-    } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
-        return toggle(step, *hidden, err);
-    } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
-        bool is_second = sr_policy_may_confirm(step->change.store, hidden->requester,
-                                               step->command->requester, true);
-        step->error = is_second ? SR_API_NONE : SR_API_SECOND_APPROVER;
-        int64_t reviewed = step->command->unchanged_since;
-        if (is_second && reviewed > 0 && hidden->revision > reviewed) {
-            step->error = SR_API_SUBJECT_CHANGED; /* the caller has reviewed an earlier request */
-        }
-    } else if (sr_grace_period_left_ms(&step->builder->state, hidden) > 0) {
-        step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
-    } else {
-        sr_control_set_author(step->change.store, hidden->requester); /* and not the leader */
+        return sr_reject(err, SR_API_SUBJECT_NOT_HIDDEN);
     }
-    return step->error == SR_API_NONE ? destroy(step, err) : SR_OK;
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
+        return toggle(step, *hidden, err);
+    }
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
+        return confirm(step, err);
+    }
+    if (sr_grace_period_left_ms(&step->builder->state, hidden) > 0) {
+        /* The erasure was canceled and requested again after the leader had found it due. */
+        return sr_reject(err, SR_API_ERASURE_NOT_DUE);
+    }
+    sr_control_set_author(step->change.store, hidden->requester); /* and not the leader */
+    return destroy(step, err);
 }
 
-/* Execute @command, which is an erase, cancel, confirm, or destroy. Ends the
- * revision of @change. Fails only if the store fails. */
+/* Executes @command, which is an erase, cancel, confirm, or destroy, and ends the revision of
+ * @change. Any error but SR_COMMAND_REJECTED means that the store has failed. @change is a copy, so
+ * the caller's has no events, and does not end the revision a second time. */
 static int apply_request(struct erasure_builder *builder, struct sr_change change,
                          const Strongroom__ErasureChange *command, uint64_t wall_ms,
-                         struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+                         struct sr_reply *reply, struct sr_err *err)
 {
-    /* The four cases share one type, and so one member of the union. */
     struct step step = {.builder = builder,
                         .table = builder->store->subjects,
                         .change = change,
-                        .command = command->erase,
+                        .command = sr_erasure_change_request(command),
                         .wall_ms = wall_ms,
                         .reply = reply};
     step.change.touched = NULL; /* the audit log gets the subject, and no further names */
-    step.error = prepare(&step);
+    SR_TRY(sr_reject(err, prepare(&step)));
+    /* Reads normally skip a hidden subject, but these steps must find its records. Later commands
+     * use the same view, so the flag is reset on every path. */
     change.view->shows_hidden = true;
-    int status = step.error == SR_API_NONE ? run(&step, command->change_case, err) : SR_OK;
+    int status = run(&step, command->change_case, err);
     change.view->shows_hidden = false;
-    *ret_error = step.error;
     return status;
 }
 
 /* ---- The builder ---- */
 
-/* Gives the builder an entry for each current key holder. */
+/* Gives the builder an entry for each current key holder. A member needs one even before its first
+ * report, because builder_of recognizes a removed member by its entry in @old. */
 static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureState *old)
 {
     Strongroom__ErasureState *state = &builder->state;
@@ -464,6 +541,9 @@ static void list_holders(struct erasure_builder *builder, const Strongroom__Eras
     }
 }
 
+/* Returns a builder that borrows from @old and edits its messages, so @old must be a private copy.
+ * Members that have left since @old was stored become former key holders here. The lists move into
+ * arrays in which they can grow. They fit, because every stored state has been validated. */
 static struct erasure_builder *builder_of(struct sr_store *store,
                                           const Strongroom__ErasureState *old)
 {
@@ -496,6 +576,7 @@ static bool add_pattern(struct erasure_builder *builder, char *text)
     if (!sr_subject_pattern_is_valid(text) || state->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
         return false;
     }
+    /* With overlapping patterns, one key could belong to two subjects. */
     for (size_t i = 0; i < state->n_patterns; i++) {
         if (sr_subject_patterns_overlap(state->patterns[i]->text, text)) {
             return false;
@@ -504,12 +585,17 @@ static bool add_pattern(struct erasure_builder *builder, char *text)
     Strongroom__SubjectPattern *pattern = &builder->added[state->n_patterns];
     strongroom__subject_pattern__init(pattern);
     pattern->text = text;
+    /* The pattern applies from the epoch that configure is about to start. Commands that were
+     * prepared earlier have unencrypted values for it. */
     pattern->key_epoch = state->key_epoch + 1;
     pattern->revision = builder->store->apply.revision;
     builder->patterns[state->n_patterns++] = pattern;
     return true;
 }
 
+/* Adds the other clusters that the takeover has superseded, because they have subject keys too.
+ * Adding a former holder cannot fail, because a full list merges its oldest entries. The ignored
+ * result is only the new entry. */
 static void add_abandoned_clusters(struct erasure_builder *builder)
 {
     SR_SHARED const Strongroom__Membership *membership =
@@ -526,16 +612,24 @@ static void add_abandoned_clusters(struct erasure_builder *builder)
 static void inherit(struct erasure_builder *builder)
 {
     Strongroom__ErasureState *state = &builder->state;
+    /* In a full list, the new ID replaces the last. The list lets the status warn that the backups
+     * of those clusters may still exist. */
     state->n_previous_clusters += state->n_previous_clusters < SR_PREVIOUS_CLUSTERS_MAX;
     builder->previous[state->n_previous_clusters - 1] = state->cluster_id;
     /* That cluster may have added members and targets after it stored this state. */
     (void)sr_key_copies_add(state, STRONGROOM__KEY_COPY__KIND__CLUSTER, state->cluster_id);
     add_abandoned_clusters(builder);
+    /* The old cluster's backups may have any subject up to here, so sweeps keep those rows while
+     * such backups may exist. */
     state->inherited_revision = builder->store->apply.revision;
+    /* This index, like that of `legacy` below, refers to the old log, which this cluster does not
+     * have. */
     state->key_index = 0;
-    /* The index is of another log. The erasures are witnessed with this cluster's first backups. */
+    /* This index was of the old log too. The erasures now wait until the backups have the current
+     * entry. That creates no revision, so it is noted as a change that needs a prompt backup. */
     state->erasure_index = builder->store->apply.applied_index + 1;
     sr_control_note_change(builder->store);
+    /* The targets' progress was reported by the old cluster, and must be reported again. */
     state->n_targets = 0;
     state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
     /* A backup from before a pattern has legacy values up to its own last revision. */
@@ -547,12 +641,15 @@ static void inherit(struct erasure_builder *builder)
     if (state->legacy != NULL) {
         state->legacy->index = 0;
     }
+    /* This cluster may lack the old one's last cancellations, so administrators get the full time
+     * again. */
     sr_grace_periods_restart(state);
 }
 
 /* Members that left before the first pattern have no subject keys, but may have legacy values. */
 static void add_earlier_members(struct erasure_builder *builder)
 {
+    /* At revision 1, no record has ever been written. */
     if (builder->store->apply.revision <= 1) {
         return;
     }
@@ -564,6 +661,7 @@ static void add_earlier_members(struct erasure_builder *builder)
     }
 }
 
+/* Adds the patterns of @command. It also creates the first state, or adopts an inherited one. */
 static enum sr_api_error configure(struct erasure_builder *builder,
                                    const Strongroom__ErasureConfigure *command)
 {
@@ -581,8 +679,12 @@ static enum sr_api_error configure(struct erasure_builder *builder,
     }
     if (state->epoch == 0) {
         add_earlier_members(builder);
+        /* The subject keys at a target are stored under this ID. Restored clusters keep it, and so
+         * find those of their predecessors. */
         state->lineage = command->lineage;
+        /* In a hidden subject, clock 0 means that its grace period has not started. */
         state->clock_id = 1;
+        /* The first epoch key follows from this command alone, so the log reveals it up to here. */
         state->key_index = store->apply.applied_index + 1;
     } else if (sr_erasure_is_inherited(store, state)) {
         inherit(builder);
@@ -595,7 +697,7 @@ static enum sr_api_error configure(struct erasure_builder *builder,
     return SR_API_NONE;
 }
 
-/* Set `is_late` of the patterns from @first on. */
+/* Sets `is_late` of the patterns from @first on, which records that they may have legacy values. */
 static int classify_patterns(struct erasure_builder *builder, const struct sr_change *change,
                              size_t first, struct sr_err *err)
 {
@@ -612,6 +714,9 @@ static int classify_patterns(struct erasure_builder *builder, const struct sr_ch
 
 /* ---- Progress ---- */
 
+/* Records up to which erasure a member has destroyed its keys. A number beyond the last erasure
+ * would make future ones count as done. A member that was removed meanwhile has no entry here, so
+ * its report is rejected. */
 static enum sr_api_error update_member(struct erasure_builder *builder,
                                        const Strongroom__ErasureMember *member)
 {
@@ -624,6 +729,9 @@ static enum sr_api_error update_member(struct erasure_builder *builder,
     return SR_API_ERASURE_INVALID;
 }
 
+/* Records a target's progress. Only `confirmed` counts toward completion. It lags behind
+ * `destroyed` while a member still has the keys, and so could upload them again. Neither may exceed
+ * the number of erasures, or future ones would count as done. */
 static enum sr_api_error update_target(struct erasure_builder *builder,
                                        Strongroom__ErasureTarget *target)
 {
@@ -639,6 +747,8 @@ static enum sr_api_error update_target(struct erasure_builder *builder,
     return SR_API_ERASURE_INVALID;
 }
 
+/* Marks the erasures up to @number as complete. The proposer's view may be outdated, so this checks
+ * again that every key holder has carried them out. */
 static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number,
                                   uint64_t wall_ms)
 {
@@ -654,29 +764,36 @@ static enum sr_api_error complete(struct erasure_builder *builder, uint64_t numb
         state->n_pending--;
         unlisted--;
     }
-    /* Each erasure has started an epoch of its own. */
+    /* Each erasure has started an epoch of its own, so the bound can advance by one for each
+     * unlisted erasure that is now complete. It is cleared once the list has all incomplete
+     * ones. */
     state->unlisted_epoch = state->erasures - number > state->n_pending
                                 ? state->unlisted_epoch + (uint32_t)unlisted
                                 : 0;
     return SR_API_NONE;
 }
 
-/* The new epoch makes apply look up the rows of puts that are in progress. */
-static enum sr_api_error sweep(struct erasure_builder *builder,
-                               const Strongroom__ErasureSweep *command)
+/* Marks or removes the rows of unused subjects (sweep.h). A put of the current epoch skips the
+ * lookup of its row. The new epoch forces that lookup for the puts that are in progress, which
+ * could otherwise leave a mark in place, or store a value whose key is gone. The command has no
+ * random bytes, so unlike enter_epoch, this keeps the tag. */
+static int sweep(struct erasure_builder *builder, const Strongroom__ErasureSweep *command,
+                 struct sr_err *err)
 {
-    enum sr_api_error error = builder->state.key_epoch < UINT32_MAX
-                                  ? sr_sweep_apply(builder->store, &builder->state, command)
-                                  : SR_API_ERASURE_INVALID;
-    if (error == SR_API_NONE) {
-        sr_subjects_advance(builder->store->subjects, NULL);
-        builder->state.key_epoch++;
+    if (builder->state.key_epoch == UINT32_MAX) {
+        return sr_reject(err, SR_API_ERASURE_INVALID);
     }
-    return error;
+    SR_TRY(sr_reject(err, sr_sweep_apply(builder->store, &builder->state, command)));
+    sr_subjects_advance(builder->store->subjects, NULL);
+    builder->state.key_epoch++;
+    return SR_OK;
 }
 
 /* ---- Dispatch ---- */
 
+/* Makes the builder's state the current one. Its `epoch` counts all versions of the state, unlike
+ * key_epoch, which a report of progress does not advance. An invalid state fails the store instead
+ * of rejecting the command, because the records and the table may have changed already. */
 static int install(struct erasure_builder *builder, struct sr_statehash *hash, struct sr_err *err)
 {
     struct sr_store *store = builder->store;
@@ -691,87 +808,107 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
         sr_system_record_unref(system_record);
         return status;
     }
+    /* The subject table is stored separately, so the applied state must name the point of it that
+     * matches this erasure state. */
     store->apply.subjects = sr_subjects_point(store->subjects);
     return sr_system_record_install(store, hash, SR_SYSTEM_ERASURE, system_record, err);
 }
 
+static int dispatch(struct erasure_builder *builder, const struct sr_change *change,
+                    const Strongroom__ErasureChange *command, uint64_t wall_ms,
+                    struct sr_reply *reply, struct sr_err *err)
+{
+    Strongroom__ErasureState *state = &builder->state;
+    if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
+        size_t first_added = state->n_patterns;
+        SR_TRY(sr_reject(err, configure(builder, command->configure)));
+        return classify_patterns(builder, change, first_added, err);
+    }
+    if (state->epoch == 0) { /* no pattern has been configured yet */
+        return sr_reject(err, SR_API_ERASURE_INVALID);
+    }
+    switch (command->change_case) {
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER:
+        return sr_reject(err, update_member(builder, command->member));
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET:
+        return sr_reject(err, update_target(builder, command->target));
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE:
+        return sr_reject(err, complete(builder, command->complete->number, wall_ms));
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE:
+        sr_grace_periods_advance(state, builder->store->subjects, sr_view_cipher(change->view),
+                                 command->elapse->elapsed_ms, wall_ms);
+        return SR_OK;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_SWEEP:
+        return sweep(builder, command->sweep, err);
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION:
+        return sr_reject(err, sr_key_copies_set_location(state, command->location));
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED:
+        return sr_reject(err, sr_key_copies_remove(state, &builder->holders, command->wiped));
+    default:
+        /* Only erase, cancel, confirm, and destroy remain. A command without a known change does
+         * not get past unpacking. */
+        return apply_request(builder, *change, command, wall_ms, reply, err);
+    }
+}
+
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
-                     uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
-                     struct sr_err *err)
+                     uint64_t wall_ms, struct sr_reply *reply, struct sr_err *err)
 {
     struct sr_store *store = change->store;
     const struct sr_system_record *record = store->system_records[SR_SYSTEM_ERASURE];
     if (record != NULL && (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE ||
                            command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL)) {
         sr_cost_bytes(change->cost, record->size); /* even a rejected request unpacks it */
-        if ((*ret_error = sr_cost_error(change->cost)) != SR_API_NONE) {
-            return SR_OK;
-        }
+        SR_TRY(sr_reject(err, sr_cost_error(change->cost)));
     }
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
-    if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
-        *ret_error = configure(builder, command->configure);
-        if (*ret_error == SR_API_NONE) {
-            SR_TRY(classify_patterns(builder, change, old->n_patterns, err));
-        }
-    } else if (old->epoch == 0) {
-        *ret_error = SR_API_ERASURE_INVALID;
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER) {
-        *ret_error = update_member(builder, command->member);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET) {
-        *ret_error = update_target(builder, command->target);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
-        *ret_error = complete(builder, command->complete->number, wall_ms);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE) {
-        sr_grace_periods_advance(&builder->state, store->subjects, sr_view_cipher(change->view),
-                                 command->elapse->elapsed_ms, wall_ms);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SWEEP) {
-        *ret_error = sweep(builder, command->sweep);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION) {
-        *ret_error = sr_key_copies_set_location(&builder->state, command->location);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED) {
-        *ret_error = sr_key_copies_remove(&builder->state, &builder->holders, command->wiped);
-    } else {
-        SR_TRY(apply_request(builder, *change, command, wall_ms, reply, ret_error, err));
-    }
-    if (*ret_error == SR_API_NONE) {
-        SR_TRY(install(builder, change->hash, err));
-    }
-    return SR_OK;
+    SR_TRY(dispatch(builder, change, command, wall_ms, reply, err));
+    return install(builder, change->hash, err);
 }
 
 int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_BYTES],
-                      Strongroom__ErasureErase *request, uint64_t wall_ms,
-                      enum sr_api_error *ret_error, struct sr_err *err)
+                      Strongroom__ErasureErase *request, uint64_t wall_ms, struct sr_err *err)
 {
     struct sr_store *store = change->store;
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, request);
     builder->repeats_erasure = true;
-    *ret_error = SR_API_NONE;
     if (request->subject.len > 0) {
-        SR_TRY(apply_request(builder, *change, &command, wall_ms, &(struct sr_reply){0}, ret_error,
-                             err));
+        SR_TRY(apply_request(builder, *change, &command, wall_ms, &(struct sr_reply){0}, err));
     } else if (may_advance(builder, request->random)) {
+        /* The subject has no records here, and only its ID is known. Its key must still be
+         * destroyed, because it decrypts older backups. */
+        sr_check(sr_subjects_info(store->subjects, id).has_key);
         (void)sr_subjects_erase(store->subjects, id, request->random.data, store->apply.revision);
         enter_epoch(&builder->state, request->random);
         builder->state.erasure_index = store->apply.applied_index + 1;
+        /* Key holders destroy their copies and report that when this count rises. Without the
+         * subject's name, the erasure cannot be listed. */
+        builder->state.erasures++;
+        if (builder->state.unlisted_epoch == 0) {
+            builder->state.unlisted_epoch = builder->state.key_epoch;
+        }
     } else {
-        *ret_error = SR_API_ERASURE_INVALID;
+        return sr_reject(err, SR_API_ERASURE_INVALID);
     }
-    return *ret_error == SR_API_NONE ? install(builder, change->hash, err) : SR_OK;
+    return install(builder, change->hash, err);
 }
 
 int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,
                                 uint64_t abandoned_id, struct sr_err *err)
 {
+    /* No subject keys exist before the first pattern, whose command accounts for the members that
+     * have left until then. */
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return SR_OK;
     }
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     SR_AUTO_PTR(sr_free) struct erasure_builder *builder = builder_of(store, old);
+    /* builder_of has already recorded the removed members. After a promotion, the predecessor
+     * @abandoned_id has keys too. Its last log entries may be lost, and may have canceled an
+     * erasure, so administrators get the full time to cancel again. */
     if (abandoned_id != 0) {
         (void)sr_key_copies_add(&builder->state, STRONGROOM__KEY_COPY__KIND__CLUSTER, abandoned_id);
         sr_grace_periods_restart(&builder->state);

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the versions of keys, for History.List (proto/history.proto).
+ * Lists the versions of keys, for History.List (proto/history.proto). A Range shows one revision,
+ * and a Watch reads the events of all keys. This lists each key's puts and deletes from newest to
+ * oldest, at a cost that does not depend on the history of other keys. It includes history that is
+ * retained beyond a compaction, and omits the records of persons who are erased or wait for that.
  */
 #ifndef SR_STORAGE_STATE_HISTORY_VERSIONS_H
 #define SR_STORAGE_STATE_HISTORY_VERSIONS_H
@@ -8,12 +11,22 @@
 #include "proto/history.pb-c.h"
 #include "storage/mvcc/view.h"
 
-/* Reads one page in @view, and appends the packed HistoryResponse, without its header, to @body.
- * The page ends early when its work exceeds a few batches of a range. With @shows_authors, it reads
- * the authors from the audit log. SR_INVALID: the request failed with *ret_error. Any other error
- * means that the store has failed, or that a value cannot be decoded. */
+/* Reads one page on the thread of @view, and appends the packed HistoryResponse, without its
+ * header, to @body. The header is left to the caller, which knows the Raft term. The caller
+ * authorizes the request's interval. It sets @shows_authors if its client may also see who wrote
+ * each version, which is read from the audit log.
+ *
+ * So that it does not block the thread, the page ends early when its work exceeds a few batches of
+ * a range. It can then even be empty, and only a missing token marks the end. The token holds all
+ * state, so the node keeps nothing between pages. It fixes the revision of the first page, so that
+ * later writes do not appear.
+ *
+ * Rejects the request (proto/rejection.h) with PAGE_TOKEN if the token is malformed or outside the
+ * authorized interval, with COMPACTED if its revision is gone, or with READ_ERASED if the page
+ * meets a record that was hidden or erased since the first page. In the last two cases, continuing
+ * would silently omit versions, so the client must start again. Any other error means that the
+ * store has failed, or that a value cannot be decoded. Discard @body after any error. */
 int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_view *view,
-                     bool shows_authors, struct sr_buf *body, enum sr_api_error *ret_error,
-                     struct sr_err *err);
+                     bool shows_authors, struct sr_buf *body, struct sr_err *err);
 
 #endif

@@ -1,23 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Edits the definitions of indexes, and refreshes the entries of the records that they match.
+ * Creates, builds, and drops indexes, which find records by a field of their JSON values. Only the
+ * definitions are replicated, as part of the policy record. Each node derives the entries itself
+ * (decision 0173).
+ *
+ * Indexing all records in one command would block other writes. So each command scans some records
+ * in key order, and stores its position in the definition. An index that is being built covers the
+ * keys up to that position, and puts keep their entries current (update.h).
+ *
+ * To refresh a record is to derive its entries for the indexes that cover it. An index that is
+ * being dropped covers nothing, so the same scan removes its entries.
  */
 #include "storage/state/index/build.h"
 
 #include "base/log.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
-#include "storage/state/apply_internal.h"
+#include "storage/policy/index_definition.h"
+#include "storage/state/audit/audit_apply.h"
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/cluster/membership.h"
+#include "storage/state/core/context.h"
 #include "storage/state/index/extract.h"
 #include "storage/state/index/update.h"
+#include "storage/state/policy/policy_state.h"
 
-#define BUILDING               STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
-#define DROPPING               STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING
+#define BUILDING STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
+#define DROPPING STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING
 
+/* A failed index names the offending keys. They are truncated, because they are stored in the
+ * policy record, which each change rewrites in full. */
 #define REPORTED_KEY_BYTES_MAX 256
 
+/* Other threads read the current policy record, so the editor changes copies of the definitions.
+ * `list` has them in order of creation. IDs start at 1, because 0 means no index.
+ *
+ * `by_id` holds the copies, so that a conflict, which has only an ID, finds its index. `reported`
+ * and `position` hold the keys to which the definitions point, because a scan's own keys are gone
+ * before the state is installed. */
 struct sr_index_editor {
     struct sr_store *store;
     Strongroom__V1__PolicyState *state;
@@ -39,7 +59,9 @@ Strongroom__V1__IndexStatus *sr_index_named(const Strongroom__V1__PolicyState *s
     return NULL;
 }
 
-/* One that has begun goes on, so that the state holds at most two positions. */
+/* A scan that has begun continues, so that the state holds at most two positions: of one drop and
+ * one build. A position can be as long as a key, and each step rewrites the record. Drops come
+ * first and ignore @has_space, because they free space. */
 Strongroom__V1__IndexStatus *sr_index_unfinished(const Strongroom__V1__PolicyState *state,
                                                  bool has_space)
 {
@@ -84,6 +106,9 @@ static enum sr_api_error define_index(struct sr_index_editor *editor,
                                       const Strongroom__V1__IndexCreateRequest *request)
 {
     const Strongroom__V1__IndexStatus *old = sr_index_named(editor->state, request->name);
+    /* Repeating a definition succeeds, so that a policy file can be applied again. That excludes an
+     * index that is being dropped, because the client would rely on one that is about to
+     * disappear. */
     if (old != NULL) {
         bool is_same = strcmp(old->keys, request->keys) == 0 &&
                        strcmp(old->field, request->field) == 0 && old->unique == request->unique;
@@ -92,10 +117,13 @@ static enum sr_api_error define_index(struct sr_index_editor *editor,
     if (editor->state->n_indexes == SR_INDEXES_MAX) {
         return SR_API_TOO_MANY_INDEXES;
     }
+    /* The ID is one byte of each entry's name, so IDs are reused. A drop frees its ID only after it
+     * has removed the entries. The limit above ensures that one is free. */
     Strongroom__V1__IndexStatus *index = &editor->by_id[1];
     while (index->id != 0) {
         index++;
     }
+    /* The default state is BUILDING, with an empty position, so the index covers no key yet. */
     strongroom__v1__index_status__init(index);
     index->id = (uint32_t)(index - editor->by_id);
     index->name = request->name;
@@ -103,6 +131,8 @@ static enum sr_api_error define_index(struct sr_index_editor *editor,
     index->field = request->field;
     index->unique = request->unique;
     editor->list[editor->state->n_indexes++] = index;
+    /* An invalid index stays in the list. The caller discards the state then, or has used
+     * sr_indexes_check before. */
     return sr_index_is_valid(index) ? SR_API_NONE : SR_API_INDEX_INVALID;
 }
 
@@ -114,12 +144,14 @@ enum sr_api_error sr_index_create(struct sr_index_editor *editor,
     if (error == SR_API_NONE && is_new) {
         /* Its counts and duplicates reveal facts about its records, as a compare does. */
         struct sr_bytes fixed = {(const uint8_t *)request->keys, strcspn(request->keys, "*")};
-        sr_audit_keys_add_prefix(&editor->store->apply_context->audit.description.keys,
+        sr_audit_keys_add_prefix(&editor->store->apply_context->audit->description.keys,
                                  SR_AUDIT_COMPARE, fixed);
     }
     return error;
 }
 
+/* Tries the definitions on a copy, so that a command can be rejected before its first change, which
+ * apply could not undo. They share one copy, because they must fit together. */
 enum sr_api_error sr_indexes_check(struct sr_store *store, const Strongroom__V1__PolicyState *state,
                                    const Strongroom__V1__IndexCreateRequest *requests, size_t count)
 {
@@ -133,6 +165,8 @@ enum sr_api_error sr_indexes_check(struct sr_store *store, const Strongroom__V1_
     return error;
 }
 
+/* Clears the position, because a drop that interrupts a build must scan from the first key to find
+ * all entries. */
 static void enter_state(Strongroom__V1__IndexStatus *index,
                         Strongroom__V1__IndexStatus__State state)
 {
@@ -143,6 +177,7 @@ static void enter_state(Strongroom__V1__IndexStatus *index,
 enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name)
 {
     Strongroom__V1__IndexStatus *index = sr_index_named(editor->state, name);
+    /* A repeated drop must not reset the position of the scan that is removing the entries. */
     if (index != NULL && index->state != DROPPING) {
         enter_state(index, DROPPING);
     }
@@ -167,12 +202,16 @@ static ProtobufCBinaryData report_key(uint8_t *out, struct sr_bytes key)
     return (ProtobufCBinaryData){size, size > 0 ? memcpy(out, key.data, size) : NULL};
 }
 
+/* Whether the key @reported, which may be truncated, can have the prefix @subject. A false match
+ * only loses the details of a failure, whereas a missed one would keep an erased person's key. */
 static bool is_below(ProtobufCBinaryData reported, struct sr_bytes subject)
 {
     size_t size = subject.size < REPORTED_KEY_BYTES_MAX ? subject.size : REPORTED_KEY_BYTES_MAX;
     return reported.len >= size && memcmp(reported.data, subject.data, size) == 0;
 }
 
+/* A failure states that two records have the same value. After one person's erasure, the other
+ * record would still reveal that value, so both keys are removed. The index stays failed. */
 int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *old =
@@ -190,8 +229,11 @@ int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr
 
 /* ---- Scanning the records ---- */
 
-/* Each index that conflicts with the record fails, and so no longer covers it. Indexes are built
- * from the oldest, and extracted in that order, so a build fails only its own index. */
+/* Each index that conflicts with the record fails, and so no longer covers it. All indexes share
+ * one limit on a record's entries. But they are built from the oldest, and extracted in that order,
+ * so a build that exceeds it fails only its own index. The loop then tries again, because the
+ * record still needs its entries in the others. The failed index's earlier entries stay until their
+ * records change or it is dropped. */
 static int refresh(struct sr_index_editor *editor, struct sr_bytes key,
                    const struct sr_version *version, struct sr_work *work, struct sr_err *err)
 {
@@ -209,6 +251,8 @@ static int refresh(struct sr_index_editor *editor, struct sr_bytes key,
             report_key(editor->reported[index->id][1], sr_buf_bytes(&conflict.duplicate));
         sr_buf_wipe(&conflict.duplicate);
         editor->has_failure = true;
+        /* The keys are not logged, because they can name people, and an erasure does not reach the
+         * log. */
         sr_log(SR_LOG_WARN, "index", "an index has failed; `strongroom index list` shows why",
                "index=%s", index->name);
     }
@@ -217,7 +261,10 @@ static int refresh(struct sr_index_editor *editor, struct sr_bytes key,
 static int refresh_some(struct sr_index_editor *editor, struct sr_scan *scan,
                         Strongroom__V1__IndexStatus *index, size_t cost, struct sr_err *err)
 {
+    /* Starting a scan has a fixed cost, which could otherwise use up a small step. */
     struct sr_work work = {.left = SR_SCAN_COST + cost};
+    /* A build ends at its failure. A rebuild of all indexes continues, because the others still
+     * need their entries. */
     while (index == NULL || !editor->has_failure) {
         struct sr_bytes key;
         struct sr_version version;
@@ -245,10 +292,14 @@ static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus 
     struct sr_bytes after = sr_buf_bytes(&editor->position);
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     SR_TRY(sr_scan_open(view, &keys, INT64_MAX, after.size > 0 ? &after : NULL, &scan, err));
-    view->shows_hidden = true; /* their erasure can be canceled */
+    /* Records that wait for an erasure are hidden. That can be canceled, so they need entries
+     * too. */
+    view->shows_hidden = true;
     int status = refresh_some(editor, scan, index, cost, err);
     view->shows_hidden = false;
     after = sr_scan_position(scan);
+    /* The scan's position includes the deleted keys that it has skipped, so a long run of those
+     * cannot stall it. It is empty if this step examined no key. */
     if (after.size > 0) {
         sr_buf_clear(&editor->position);
         sr_buf_append(&editor->position, after.data, after.size);
@@ -259,14 +310,18 @@ static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus 
 int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err *err)
 {
     const struct sr_system_record *cluster = editor->store->system_records[SR_SYSTEM_MEMBERSHIP];
-    Strongroom__V1__IndexStatus *index =
-        sr_index_unfinished(editor->state, cluster == NULL || (cluster->cached[SR_CLUSTER_ALARMS] &
-                                                               SR_ALARM_NO_PUTS) == 0);
+    /* This uses the replicated alarm, and not this node's disk, so that all members take the same
+     * step. */
+    Strongroom__V1__IndexStatus *index = sr_index_unfinished(
+        editor->state, cluster == NULL || (cluster->cached.alarms & SR_ALARM_NO_PUTS) == 0);
     if (index == NULL) {
         return SR_OK;
     }
     sr_buf_append(&editor->position, index->position.data, index->position.len);
     int status = run_step(editor, index, cost, err);
+    /* The position still points into the closed scan, and must be replaced by the copy. An index
+     * that has failed has none. Neither has one whose first step passed only deleted keys, but with
+     * SR_AGAIN that progress must be kept. */
     if (index->position.len > 0 || status == SR_AGAIN) {
         index->position = sr_binary_from(sr_buf_bytes(&editor->position));
     }
@@ -278,6 +333,8 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
     return status == SR_AGAIN || status == SR_NOT_FOUND ? SR_OK : status;
 }
 
+/* Snapshots and backups have no entries, so this derives them for all indexes in one scan. The
+ * store has no flush thread yet, so each full memtable is flushed here. */
 int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
                        bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err)
 {
@@ -290,6 +347,8 @@ int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
     SR_AUTO_PTR(sr_index_editor_free)
     struct sr_index_editor *editor = sr_index_editor_new(store, &next);
     for (int status = SR_AGAIN; status == SR_AGAIN;) {
+        /* The callback lets the caller cancel or throttle a long rebuild. It takes bytes, so it
+         * gets a rough estimate for one step. */
         if (proceed != NULL && !proceed(arg, (size_t)SR_INDEX_STEP_COST * 32)) {
             return sr_err_set(err, SR_CLOSED, "canceled");
         }
@@ -297,11 +356,12 @@ int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
         SR_TRY(status == SR_AGAIN || status == SR_NOT_FOUND ? sr_store_flush_if_full(store, err)
                                                             : status);
     }
+    /* A restore creates a new cluster, which can start with a failed index. A member that did so
+     * after a snapshot would diverge from the others, which have indexed the same records. */
     if (editor->has_failure && !is_restore) {
         return sr_err_set(err, SR_CORRUPT, "the records violate an index");
     }
     if (editor->has_failure) {
-        (void)sr_apply_context_of(store);
         SR_TRY(sr_policy_state_install(store, next, err));
     }
     return sr_store_flush_offline(store, err);

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks the matching numbers and strings of an index. A page ends only before a record that the
- * caller may read, and its token names the last one returned, so neither depends on other records.
+ * Reads one page of a lookup in an index, which finds records by a field of their JSON values. An
+ * entry maps a name to a record's key. The name is a head, which identifies the index, and a tail,
+ * which starts with the encoded value. A position is such a tail. A request has only text, which
+ * can match both a number and a string, so it selects one span of names for each type.
+ *
+ * A page ends only before a record that the caller may read, and its token names the last one
+ * returned, so neither depends on other records.
  *
  * A page that skips many entries takes several views, and entries have no history. So each later
  * step adds the entries that have appeared behind its position, which it finds through the events,
@@ -19,17 +24,18 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/events.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/core/change.h"
 #include "storage/state/index/build.h"
 #include "storage/state/index/extract.h"
-#include "storage/state/kv/response.h"
-#include "storage/state/kv/revision.h"
+#include "storage/state/range/response.h"
 
-#define DEFAULT_LIMIT   100
+/* The API promises this for a request without a limit (proto/index.proto). */
+#define DEFAULT_LIMIT 100
+/* Bounds how long one step reads events. A longer backlog takes further steps. */
 #define EVENT_WORK      ((size_t)4 * SR_READ_BATCH_KEYS)
 #define TOKEN_ENCRYPTED 3 /* the first byte, which is otherwise an sr_index_type */
+/* The longest position: a type, a truncated string, its end byte, its hash, and a key's hash. */
 #define TOKEN_BYTES_MAX (SR_INDEX_ORDERED_BYTES + 2 * SR_ENTRY_HASH_BYTES + 2)
-
-enum { RESPONSE_KVS = 2, RESPONSE_TOKEN = 3 };
 
 /* The names from low up to, but not including, high. */
 struct span {
@@ -65,9 +71,10 @@ static void append_origin(struct sr_buf *out, const Strongroom__V1__IndexStatus 
     sr_entry_append_hash(out, sr_buf_bytes(&origin));
 }
 
-/* A position contains an indexed value, and tokens end up in URLs and logs. So the subject's key
- * encrypts it, and authenticates what precedes it. The suffix keeps that from being a record's key.
- */
+/* A position contains an indexed value, and tokens end up in URLs and logs. So if the record
+ * belongs to a subject (a person who can be erased), the subject's key encrypts the position. It is
+ * encrypted like the value of a key that consists of the subject and a reserved suffix. No record
+ * has that key, so a stored value cannot serve as a token. */
 static void append_token(struct sr_view *view, struct sr_find *find)
 {
     struct sr_bytes subject = sr_view_subject(view, sr_buf_bytes(&find->token_key));
@@ -79,6 +86,8 @@ static void append_token(struct sr_view *view, struct sr_find *find)
     sr_buf_append(&find->token_key, SR_INTERNAL_PREFIX, SR_INTERNAL_PREFIX_BYTES);
     sr_buf_append_u8(&find->body, TOKEN_ENCRYPTED);
     sr_buf_append(&find->body, find->token_key.data, find->token_key.size);
+    /* The result reports no failure. It only states whether a put would have to register the
+     * subject, and a token is never stored. */
     (void)sr_subject_encrypt(
         sr_view_cipher(view), sr_buf_bytes(&find->token_key), subject.size,
         sr_buf_bytes(&find->token),
@@ -100,10 +109,15 @@ static bool read_token(struct sr_view *view, const Strongroom__V1__IndexStatus *
     token.size -= origin.size;
     if (token.data[0] == SR_INDEX_NUMBER || token.data[0] == SR_INDEX_STRING) {
         sr_buf_append(position, token.data, token.size);
-        /* Timing a lookup from a forged position would show whether one person has a value. */
+        /* Timing a lookup from a forged position would show whether one person has a value. So a
+         * plain token is rejected if the index's pattern lies within subjects, where every real
+         * token is encrypted. */
         return token.size <= TOKEN_BYTES_MAX &&
                sr_view_subject(view, sr_bytes_of(index->keys)).size == 0;
     }
+    /* A ciphertext ends with the size of its subject. That comes from the client here, so the
+     * token's size is checked before `name` is read. Without the check of the suffix, a client
+     * could have a stored value decrypted as a position. */
     size_t subject_size = sr_subject_size_in(token);
     struct sr_bytes name = {token.data + 1, subject_size + SR_INTERNAL_PREFIX_BYTES};
     size_t overhead = 1 + name.size + SR_SUBJECT_OVERHEAD_BYTES;
@@ -121,7 +135,11 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
                                   const Strongroom__V1__FindRequest *request,
                                   const Strongroom__V1__IndexStatus **ret)
 {
+    /* A value excludes bounds. Strings are ordered only by their first bytes, so a longer bound
+     * would select arbitrary records. */
     size_t bound_max = has_value(request) ? 0 : SR_INDEX_ORDERED_BYTES;
+    /* Listing everything must be requested explicitly. Otherwise a client that has omitted the
+     * value by mistake would get all records. */
     bool selects =
         has_value(request) ||
         (request->match_case == STRONGROOM__V1__FIND_REQUEST__MATCH_ALL && request->all) ||
@@ -131,16 +149,19 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
         return SR_API_FIND_INVALID;
     }
     *ret = view->policy != NULL ? sr_index_named(view->policy->message, request->index) : NULL;
+    /* An index in any other state lacks entries, and would silently omit records. */
     if (*ret == NULL || (*ret)->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
         return *ret == NULL ? SR_API_INDEX_NOT_FOUND : SR_API_INDEX_NOT_READY;
     }
+    /* This runs before each step, but the token is decoded only once. */
     return find->start.size > 0 || request->page_token.len == 0 ||
                    read_token(view, *ret, request, &find->start)
                ? SR_API_NONE
                : SR_API_PAGE_TOKEN;
 }
 
-/* Replaces all but the first @kept bytes of @buf. */
+/* Replaces all but the first @kept bytes of @buf. Names contain values, so growing must leave no
+ * copy in freed memory. The spare byte is for pass. */
 static void replace_tail(struct sr_buf *buf, size_t kept, struct sr_bytes tail)
 {
     buf->size = kept;
@@ -165,6 +186,7 @@ static void pass(struct walk *walk, struct sr_bytes position)
         }
     } else if (sr_bytes_compare(position, tail_of(walk, &walk->left.low)) >= 0) {
         replace_tail(&walk->left.low, walk->head_size, position);
+        /* The low bound is inclusive, and this is the smallest name after the position. */
         sr_buf_append_u8(&walk->left.low, 0);
     }
 }
@@ -174,6 +196,7 @@ static bool append_bound(struct sr_buf *out, enum sr_index_type type, const char
     if (text[0] != 0) {
         return sr_index_append_value(out, type, text);
     }
+    /* An open bound is the start of this type, or of the next one. */
     sr_buf_append_u8(out, (uint8_t)(type + is_end));
     return true;
 }
@@ -182,6 +205,7 @@ static bool append_bound(struct sr_buf *out, enum sr_index_type type, const char
 static void set_span(struct walk *walk, struct span *span, enum sr_index_type type)
 {
     const Strongroom__V1__FindRequest *request = walk->options->request;
+    /* These hold any name without growing, which could leave a value in freed memory. */
     sr_buf_reserve(&span->low, UINT8_MAX);
     sr_buf_reserve(&span->high, UINT8_MAX);
     sr_index_append_head(&span->low, walk->options->index, sr_bytes_from(request->prefix));
@@ -191,6 +215,7 @@ static void set_span(struct walk *walk, struct span *span, enum sr_index_type ty
     }
     replace_tail(&span->high, 0, sr_buf_bytes(&span->low));
     if (has_value(request)) {
+        /* The hash of a record's key may follow the value, and this sorts after every hash. */
         memset(sr_buf_extend(&span->high, SR_ENTRY_HASH_BYTES + 1), 0xff, SR_ENTRY_HASH_BYTES + 1);
     } else if (!append_bound(&span->low, type, request->start, false) ||
                !append_bound(&span->high, type, request->end, true)) {
@@ -234,6 +259,9 @@ static void add_name(struct sr_buf *list, const struct sr_buf *name)
     sr_buf_append(list, name->data, name->size);
 }
 
+/* The head narrows the entries only to a starred segment of the index's pattern, so the prefix must
+ * still be compared. A record that waits for its erasure is hidden, but keeps its entries, because
+ * the erasure can be canceled. */
 static bool is_wanted(const struct walk *walk, struct sr_bytes key)
 {
     struct sr_bytes prefix = sr_bytes_from(walk->options->request->prefix);
@@ -248,25 +276,34 @@ static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr
     struct sr_bytes key = sr_buf_bytes(&entry->key);
     const Strongroom__V1__FindRequest *request = walk->options->request;
     struct sr_find *find = walk->find;
+    /* This is tested only when another record is found, so the last page has no token.
+     * SR_READ_BATCH_KEYS caps any limit, because one step must be able to read the entire page
+     * again. The keys have a limit of their own, because they are written to the audit log. */
     walk->is_full = find->count == (request->limit > 0 ? (size_t)request->limit : DEFAULT_LIMIT) ||
                     find->count == SR_READ_BATCH_KEYS || find->bytes >= SR_FIND_PAGE_BYTES ||
                     find->keys.size >= SR_FIND_PAGE_BYTES / 8;
     if (walk->is_full) {
-        size_t content = sr_response_begin(&find->body, SR_RESPONSE_BYTES(RESPONSE_TOKEN));
+        size_t content = sr_response_begin(&find->body, SR_TAG_FIND_NEXT_PAGE_TOKEN);
         append_token(walk->view, find);
         append_origin(&find->body, walk->options->index, request);
         sr_response_end(&find->body, content);
-        replace_tail(&find->position, 0, sr_buf_bytes(&find->token)); /* in case a step follows */
+        /* If events remain, another step follows, and may find that records have left the page. The
+         * walk must then continue after the last returned entry, or it would skip those that did
+         * not fit. */
+        replace_tail(&find->position, 0, sr_buf_bytes(&find->token));
         return SR_OK;
     }
     struct sr_version version;
     int status = sr_view_get(walk->view, key, INT64_MAX, &version, err);
+    /* A record and its entries change together, and stale entries and hidden records were skipped.
+     * So the record must exist. */
     if (status == SR_NOT_FOUND) {
         (void)sr_err_set(&walk->view->err, SR_CORRUPT, "entries: an entry has no record");
         return sr_view_failed(walk->view, err);
     }
     SR_TRY(status);
     find->count++;
+    /* The size is computed, so that the page ends at the same record when the body is omitted. */
     find->bytes += sr_response_key_value_size(key, &version, !request->keys_only);
     add_name(&find->names, &entry->name);
     replace_tail(&find->token, 0, tail_of(walk, &entry->name));
@@ -274,15 +311,18 @@ static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr
     sr_audit_keys_add(&find->keys, SR_AUDIT_READ, key, (struct sr_bytes){0});
     return walk->options->omits_body
                ? SR_OK
-               : sr_response_key_value(&find->body, SR_RESPONSE_BYTES(RESPONSE_KVS), walk->view,
-                                       key, &version, !request->keys_only, err);
+               : sr_response_key_value(&find->body, SR_TAG_FIND_KVS, walk->view, key, &version,
+                                       !request->keys_only, err);
 }
 
-/* Adds the record of @entry to the page, or skips it. A record appears only at its first name. */
+/* Adds the record of @entry to the page, or skips it. A record appears only at its first name,
+ * which avoids repeating it without remembering earlier pages. Only a field with a star, which
+ * selects all elements of an array, can give it several. */
 static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err *err)
 {
     struct sr_bytes key = sr_buf_bytes(&entry->key);
     SR_AUTO(sr_buf_wipe) struct sr_buf first = {0};
+    /* A stale entry is one that its record no longer has, but that this node has yet to delete. */
     bool is_shown = !entry->is_stale && is_wanted(walk, key);
     if (is_shown && strchr(walk->options->index->field, '*') != NULL) {
         SR_TRY(first_name(walk, key, &first, err));
@@ -291,6 +331,7 @@ static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err 
         (first.size == 0 || sr_bytes_equal(sr_buf_bytes(&first), sr_buf_bytes(&entry->name)))) {
         return add_record(walk, entry, err);
     }
+    /* The page's limits bound the returned entries. This bounds the skipped ones in one step. */
     sr_work_spend(&walk->work, sr_key_weight(key));
     return SR_OK;
 }
@@ -339,6 +380,8 @@ static int add_changes(struct walk *walk, struct sr_err *err)
     while ((status = sr_events_next(&events, &work, err)) == SR_OK) {
         SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
         SR_TRY(first_name(walk, events.key, &name, err));
+        /* Names up to the start belong to earlier pages, and the walk itself will reach those after
+         * the position. */
         if (name.size > 0 && follows(walk, tail_of(walk, &name), sr_buf_bytes(&find->start)) &&
             !follows(walk, tail_of(walk, &name), sr_buf_bytes(&find->position))) {
             add_name(&find->names, &name);
@@ -354,7 +397,10 @@ static int compare_names(const void *one, const void *other)
     return sr_bytes_compare(*(const struct sr_bytes *)one, *(const struct sr_bytes *)other);
 }
 
-/* Builds the page again from those of its names that still exist. */
+/* Builds the page again from those of its names that still exist. add_changes appends names in the
+ * order of their events, and may repeat one, so they are sorted first. The loop ignores the budget,
+ * because the names that it did not reach would be lost. The size of a page and EVENT_WORK bound
+ * their number. */
 static int read_again(struct walk *walk, struct sr_err *err)
 {
     struct sr_find *find = walk->find;
@@ -388,16 +434,22 @@ static int read_again(struct walk *walk, struct sr_err *err)
 static int catch_up(struct walk *walk, struct sr_err *err)
 {
     struct sr_find *find = walk->find;
+    /* The page starts from its token at the first step, or if compaction has removed the events
+     * that would show what has changed. */
     if (find->revision == 0 || !sr_events_are_available(walk->view, find->revision)) {
         find->names.size = find->position.size = 0;
         find->revision = sr_view_revision(walk->view) + 1;
         find->sub = 0;
+        /* Without names, this only empties the page. */
         return read_again(walk, err);
     }
+    /* No record has changed since the last step, so the page is still current. */
     if (find->revision > sr_view_revision(walk->view)) {
         return SR_OK;
     }
     int status = add_changes(walk, err);
+    /* Reading again also cuts the names back to one page, so they do not accumulate during a long
+     * backlog of events. */
     if (status == SR_OK || status == SR_AGAIN) {
         SR_TRY(read_again(walk, err));
     }
@@ -424,12 +476,14 @@ int sr_find_step(struct sr_find *find, const struct sr_find_options *options, st
     struct walk walk = {
         .find = find, .options = options, .view = view, .work = {.left = SR_READ_BATCH_KEYS}};
     bool descends = options->request->descending;
+    /* Numbers sort before strings, so a descending walk reaches them last. */
     set_span(&walk, &walk.spans[descends], SR_INDEX_NUMBER);
     set_span(&walk, &walk.spans[!descends], SR_INDEX_STRING);
     SR_TRY(catch_up(&walk, err));
     SR_TRY(walk_span(&walk, &walk.spans[0], err));
     SR_TRY(walk_span(&walk, &walk.spans[1], err));
-    sr_audit_keys_sort(&find->keys); /* the order of the values would outlive an erasure */
+    /* The audit log outlives an erasure, so its keys must not reveal the order of their values. */
+    sr_audit_keys_sort(&find->keys);
     return SR_OK;
 }
 

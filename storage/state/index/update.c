@@ -1,24 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Plans the entries of a command, and checks unique indexes against the state after all of it.
+ * Keeps the entries of indexes, which find records by a field of their JSON values, equal to the
+ * records. An index rejects a put whose value it cannot parse, or that duplicates a value in a
+ * unique index. Apply has no rollback, so a command first plans its entries, then checks them, and
+ * stores them only after its puts.
+ *
+ * Uniqueness is checked against the state after the entire command, so a transaction can move a
+ * value between records in any order. Each put claims the names of its unique entries. A claim
+ * fails if another put has it too, or if a record has it that the command neither replaces nor
+ * deletes.
+ *
+ * The name of an entry is the index's ID, a kind, and the encoded value. Names contain parts of
+ * records, so their buffers are wiped.
  */
 #include "storage/state/index/update.h"
 
 #include <stdlib.h>
 
 #include "proto/message.h"
+#include "proto/rejection.h"
 #include "storage/mvcc/erasure/hidden.h"
-#include "storage/state/erasure/erasure_state.h"
 #include "storage/state/index/extract.h"
+#include "storage/state/subject/erasure_state.h"
 
+/* A unit is that of the command's budget (core/cost.h), about the work of examining one key. */
 #define PARSED_BYTES_PER_UNIT 64
-#define SHOWN_KEY_BYTES       128
-#define RANGES_PER_UNIT       64
+/* How much of a key appears in the text of an error. */
+#define SHOWN_KEY_BYTES 128
+/* Each claim may be compared with each deleted range. That is cheap, but quadratic. */
+#define RANGES_PER_UNIT 64
 
 struct record {
     struct sr_bytes key; /* first, for compare_bytes */
+    /* The names of its new entries, which are kept so that the value is parsed only once. */
     struct sr_buf list;
     struct sr_buf claims; /* a list of the names that no other record may have */
+    /* Otherwise it is a delete, which only releases values, and has nothing to commit. */
     bool is_put;
 };
 
@@ -39,8 +56,9 @@ static const Strongroom__V1__PolicyState *state_of(const struct sr_change *chang
     return record != NULL ? record->message : &none;
 }
 
-/* Finds the indexes that cover @key. Returns whether it can have entries, in an index of any state.
- */
+/* Finds the indexes that cover @key: those that are ready, and those whose build has reached it.
+ * The build indexes later keys when it gets there. Returns whether @key matches an index of any
+ * state, because a failed or dropped one may have left entries that must be removed. */
 static bool find_coverage(const Strongroom__V1__PolicyState *state, struct sr_bytes key,
                           struct coverage *ret)
 {
@@ -73,6 +91,7 @@ static void claim_value(struct record *record, struct sr_bytes name, struct sr_w
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf equivalent = {0};
     add_claim(record, name);
+    /* This holds any name without growing, which could leave a value in freed memory. */
     sr_buf_reserve(&equivalent, UINT8_MAX);
     sr_buf_append(&equivalent, name.data, 2); /* the index and the kind */
     if (sr_index_append_equivalent(&equivalent, (struct sr_bytes){name.data + 2, name.size - 2})) {
@@ -82,7 +101,8 @@ static void claim_value(struct record *record, struct sr_bytes name, struct sr_w
 }
 
 /* Decodes @value, which is as stored, and returns the result of sr_index_extract. A value that
- * cannot be decoded is skipped, on all members alike. */
+ * cannot be decoded is skipped, on all members alike. A failure would stop all of them, since they
+ * have the same bytes. */
 static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
                         const struct sr_version *version, struct sr_buf *value,
                         struct record *record, struct sr_work *work)
@@ -100,9 +120,13 @@ static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
     sr_work_spend(work, sr_version_plain_size(version) / PARSED_BYTES_PER_UNIT);
     struct sr_reader list = sr_reader_of(record->list.data, record->list.size);
     for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
+        /* The lower kinds only mark the record as indexed or skipped, and have no row to pay for. A
+         * name counts twice, because it is stored both in its entry and in the record's list. */
         if (name.data[1] > SR_ENTRY_SKIPPED) {
             sr_work_spend(work, 2 + (2 * name.size + record->key.size) / SR_COST_UNIT_BYTES);
         }
+        /* The entries for lookups below a prefix need no claim, because each of their values also
+         * has this entry for the entire index. */
         if (name.data[1] == SR_ENTRY_UNIQUE) {
             claim_value(record, name, work);
         }
@@ -115,6 +139,8 @@ static int find_owner(struct sr_view *writer, struct sr_bytes name, struct sr_en
                       struct sr_err *err)
 {
     SR_TRY(sr_entries_seek(writer, name, false, owner, err));
+    /* A seek may return a later name. A stale entry is one that this node has yet to delete, so it
+     * must not affect the result. */
     if (owner->is_stale || !sr_bytes_equal(sr_buf_bytes(&owner->name), name)) {
         sr_buf_clear(&owner->key);
     }
@@ -127,6 +153,8 @@ static void record_close(struct record *record)
     sr_buf_wipe(&record->claims);
 }
 
+/* Serves the scans that build and drop indexes. The record is stored already and cannot be
+ * rejected, so a conflict is returned, and the caller marks the index as failed. */
 int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *state,
                      struct sr_bytes key, const struct sr_version *version, struct sr_work *work,
                      struct sr_index_conflict *ret, struct sr_err *err)
@@ -139,6 +167,8 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
     if (!find_coverage(state, key, &coverage)) {
         return SR_OK;
     }
+    /* This is charged even if no value is parsed, as in a drop, because the record's entries are
+     * still replaced. */
     sr_work_spend(work, 8 * sr_key_weight(key));
     if (coverage.count > 0) {
         SR_TRY(sr_view_value(writer, key, version, &value, err));
@@ -147,16 +177,22 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
     struct sr_reader list = sr_reader_of(record.claims.data, record.claims.size);
     for (struct sr_bytes name; ret->id == 0 && sr_entry_list_next(&list, &name);) {
         SR_TRY(find_owner(writer, name, &owner, err));
+        /* A record is refreshed for all of its indexes, so it may already own this entry itself. */
         if (owner.key.size > 0 && !sr_bytes_equal(sr_buf_bytes(&owner.key), key)) {
             ret->id = name.data[0];
             ret->duplicate = SR_TAKE(owner.key);
         }
     }
+    /* After a conflict, nothing is stored, because the list may be incomplete, or would take
+     * another record's entry. The caller tries again without the failed index. */
     return ret->id != 0
                ? SR_OK
                : sr_entries_set(writer, key, sr_buf_bytes(&record.list), &(size_t){0}, err);
 }
 
+/* This spends none of the budget, because some deletes, such as those of an expired lease, must not
+ * be rejected. The freed bytes are reported for the account of the command's caller, if the change
+ * has one. */
 int sr_index_remove(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
 {
     struct coverage coverage;
@@ -182,33 +218,50 @@ static struct record *records_of(const struct sr_index_plan *plan)
 void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutRequest *put,
                        uint32_t plain_size)
 {
+    sr_check(!plan->is_checked);
     struct sr_change *change = plan->change;
     struct record record = {.key = sr_bytes_from(put->key), .is_put = true};
     struct coverage coverage;
+    /* A put that keeps its value keeps its entries. It stays out of the plan, so that it does not
+     * count as releasing them. */
     if (put->ignore_value || !find_coverage(state_of(change), record.key, &coverage)) {
         return;
     }
+    /* The value arrives compressed and encrypted as it will be stored, but has no version yet. This
+     * one describes it for decoding. It is encrypted if its key belongs to a subject (a person who
+     * can be erased) under any pattern, which UINT32_MAX selects. */
     const struct sr_version version = {
         .value_size = (uint32_t)put->value.len,
         .plain_size = plain_size,
         .encrypted = sr_subject_patterns_match(change->patterns, record.key, UINT32_MAX) > 0};
     struct sr_work *work = &change->cost->work;
     if (sr_version_plain_size(&version) / PARSED_BYTES_PER_UNIT >= work->left) {
-        work->left = 0; /* without parsing it first */
+        /* The value exceeds the budget, so the command is rejected without the work of parsing
+         * it. */
+        work->left = 0;
     } else if (coverage.count > 0 && plan->rejected_by == 0) {
         SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+        /* Decryption works in place, and the put must still store its original bytes. */
         sr_buf_append(&value, put->value.data, put->value.len);
+        /* Once this is set, later puts are not parsed, or a valid one would clear the rejection.
+         * The key has a meaning only then. */
         plan->rejected_by = extract(change->view, &coverage, &version, &value, &record, work);
         plan->rejected_key = record.key;
     }
+    /* A record that no index covers is planned too. Its empty list removes the entries that a
+     * failed or dropped index has left. */
     sr_buf_append(&plan->records, &record, sizeof(record));
 }
 
+/* A delete is planned only because it releases unique values. sr_index_remove removes its
+ * entries. */
 void sr_index_plan_delete(struct sr_index_plan *plan, const struct sr_interval *keys)
 {
+    sr_check(!plan->is_checked);
     if (state_of(plan->change)->n_indexes == 0) {
         return;
     }
+    /* Single keys join the records, which are bisected. Ranges must be searched one by one. */
     if (keys->end.size > 0) {
         sr_buf_append(&plan->ranges, keys, sizeof(*keys));
     } else {
@@ -221,7 +274,9 @@ static int compare_bytes(const void *a, const void *b)
     return sr_bytes_compare(*(const struct sr_bytes *)a, *(const struct sr_bytes *)b);
 }
 
-/* Whether the command replaces or deletes @key. A delete skips hidden records. */
+/* Whether the command replaces or deletes @key. The plan's records must be sorted. A delete skips a
+ * record that is hidden while it waits for an erasure. That can be canceled, so the record keeps
+ * its values. */
 static bool releases(const struct sr_index_plan *plan, struct sr_bytes key)
 {
     if (sr_view_hides(plan->change->view, key) != NULL) {
@@ -242,6 +297,8 @@ static bool releases(const struct sr_index_plan *plan, struct sr_bytes key)
     return false;
 }
 
+/* Makes equal claims adjacent. The key breaks ties, so that the order does not depend on qsort, and
+ * all members reject the same put. */
 static int compare_claims(const void *first, const void *second)
 {
     const struct claim *a = first;
@@ -268,8 +325,13 @@ static int find_duplicate(struct sr_index_plan *plan, struct sr_err *err)
     }
     qsort(claims, count, sizeof(*claims), compare_claims);
     qsort(records, record_count(plan), sizeof(*records), compare_bytes);
+    /* Stopping at the end of the budget is safe, because the command is then rejected for its
+     * cost. */
     for (size_t i = 0; i < count && plan->change->cost->work.left > 0; i++) {
         SR_TRY(find_owner(plan->change->view, claims[i].name, &owner, err));
+        /* A record with both 1 and "1" makes each claim twice, which is no conflict. Neither is an
+         * owner that the command puts again: if it keeps the value, it has a claim of its own,
+         * which any other claim then meets. */
         if ((i > 0 && sr_bytes_equal(claims[i - 1].name, claims[i].name) &&
              !sr_bytes_equal(claims[i - 1].key, claims[i].key)) ||
             (owner.key.size > 0 && !releases(plan, sr_buf_bytes(&owner.key)))) {
@@ -281,7 +343,8 @@ static int find_duplicate(struct sr_index_plan *plan, struct sr_err *err)
     return SR_OK;
 }
 
-/* The key is one that the command puts. The caller may have no permission for the other record. */
+/* Names the index, and the key that the command puts, in printable characters. It never names the
+ * other record of a duplicate, because the caller may have no permission for that. */
 static void describe_rejection(const struct sr_index_plan *plan, struct sr_buf *out)
 {
     const Strongroom__V1__PolicyState *state = state_of(plan->change);
@@ -298,22 +361,27 @@ static void describe_rejection(const struct sr_index_plan *plan, struct sr_buf *
     }
 }
 
-int sr_index_plan_check(struct sr_index_plan *plan, enum sr_api_error *ret_error,
-                        struct sr_buf *detail, struct sr_err *err)
+int sr_index_plan_check(struct sr_index_plan *plan, struct sr_buf *detail, struct sr_err *err)
 {
+    /* Planning rejects only values, so a rejection that is found below is a duplicate. */
     enum sr_api_error error = plan->rejected_by != 0 ? SR_API_INDEX_VALUE : SR_API_INDEX_DUPLICATE;
     if (record_count(plan) > 0 && plan->rejected_by == 0) {
         SR_TRY(find_duplicate(plan, err));
     }
     if (plan->rejected_by != 0) {
         describe_rejection(plan, detail);
+        return sr_reject(err, error);
     }
-    *ret_error = plan->rejected_by != 0 ? error : sr_cost_error(plan->change->cost);
+    SR_TRY(sr_reject(err, sr_cost_error(plan->change->cost)));
+    plan->is_checked = true;
     return SR_OK;
 }
 
 int sr_index_plan_commit(struct sr_index_plan *plan, struct sr_err *err)
 {
+    /* Nothing below looks for duplicates, so an unchecked plan would break a unique index silently.
+     */
+    sr_check(plan->is_checked && plan->rejected_by == 0);
     for (size_t i = 0; i < record_count(plan); i++) {
         const struct record *record = &records_of(plan)[i];
         if (record->is_put) {

@@ -2,20 +2,30 @@
  *
  * Evaluates a transaction's compares, as etcd does. A compare of an interval holds if it holds for
  * every live key in it. If there is no live key, it compares with 0; a compare by value then never
- * holds. An unknown target compares 0 with 0. An unknown result always holds.
+ * holds. An unknown target compares 0 with 0. An unknown result holds, except in a compare by value
+ * that finds no value.
+ *
+ * The compares choose between the transaction's two branches. Clients rely on these rules: for
+ * example, "the create revision is 0" is how they test that a key does not exist.
+ *
+ * An interval can have any number of keys, so the evaluation stops with SR_AGAIN when its work is
+ * exhausted. A read then continues at the same revision in a later view, and keeps only a copy of
+ * its position meanwhile. A write is rejected as too expensive.
  */
 #include "storage/state/kv/compare.h"
 
 #include "proto/message.h"
 #include "storage/mvcc/erasure/subject_value.h"
-#include "storage/state/kv/range.h"
+#include "storage/state/range/range.h"
 
 static int order_of(int64_t a, int64_t b)
 {
     return (a > b) - (a < b);
 }
 
-/* The number in the request. 0 when the request has one for another target. */
+/* Returns the number in the request. A client sets the target and the member of the union
+ * separately. If they disagree, the number is 0 as in etcd, and the wrong member must not be
+ * read. */
 static int64_t expected_number(const Etcdserverpb__Compare *compare)
 {
     switch (compare->target) {
@@ -91,22 +101,25 @@ static int holds_for(const Etcdserverpb__Compare *compare, struct sr_view *view,
         expected = sr_bytes_from(compare->value);
     }
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    /* The stored bytes may be compressed or encrypted, but the client compares what it has put. */
     int status = sr_view_plain_value(view, key, version, &value, err);
     if (status == SR_OK) {
         *ret_holds = result_holds(compare, sr_bytes_compare(sr_buf_bytes(&value), expected));
     } else if (status == SR_NOT_FOUND) {
-        *ret_holds = false; /* erased: as if there were no key */
+        /* An erased value counts as missing. In apply, so does one that cannot be decoded, because
+         * an error would stop every member. */
+        *ret_holds = false;
         status = SR_OK;
     }
     return status;
 }
 
+/* The result without a live key. A missing value is not an empty one, so even "not equal" fails. */
 static bool holds_for_nothing(const Etcdserverpb__Compare *compare)
 {
     return !is_by_value(compare) && result_holds(compare, order_of(0, expected_number(compare)));
 }
 
-/* Resumes after the last key examined, if any. */
 static int holds_in_interval(const Etcdserverpb__Compare *compare,
                              const struct sr_interval *interval, struct sr_compares *at,
                              struct sr_view *view, int64_t revision, struct sr_work *work,
@@ -122,12 +135,15 @@ static int holds_in_interval(const Etcdserverpb__Compare *compare,
         status = sr_scan_step(scan, work, &key, &version, err);
         if (status == SR_OK) {
             at->any = true;
+            /* Only this target reads the value. The numbers come with the scan. */
             if (is_by_value(compare)) {
                 sr_work_spend_value(work, &version);
             }
             status = holds_for(compare, view, key, &version, &holds, err);
         }
     }
+    /* The position includes skipped keys, so a long run of deleted ones is not scanned again. It is
+     * empty if this step examined none, and the old one then stays valid. */
     if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
         struct sr_bytes position = sr_scan_position(scan);
         sr_buf_clear(&at->last);
@@ -137,6 +153,7 @@ static int holds_in_interval(const Etcdserverpb__Compare *compare,
     if (status != SR_OK && status != SR_NOT_FOUND) {
         return status;
     }
+    /* An earlier step may have found the only live keys, so `any` is kept between steps. */
     *ret_holds = at->any ? holds : holds_for_nothing(compare);
     return SR_OK;
 }
@@ -150,6 +167,9 @@ static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compare
     if (interval.end.size > 0 && !sr_interval_is_empty(&interval)) {
         return holds_in_interval(compare, &interval, at, view, revision, work, ret_holds, err);
     }
+    /* This is a single key, or an interval whose end is not after its beginning. As in etcd, the
+     * latter is no error. It can contain no key, so it needs no scan, whose seek apply would
+     * charge. Without a scan, the remaining work must be checked here. */
     if (work->left == 0) {
         return SR_AGAIN;
     }
@@ -158,6 +178,8 @@ static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compare
     if (interval.end.size == 0) {
         status = sr_range_get(view, interval.begin, revision, &version, err);
     }
+    /* A missing key is not charged, so only the limits on the request's size and operations bound
+     * the number of these lookups. */
     if (status == SR_NOT_FOUND) {
         *ret_holds = holds_for_nothing(compare);
         return SR_OK;

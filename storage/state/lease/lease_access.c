@@ -6,13 +6,18 @@
  * without keys belongs to the user who granted it.
  *
  * A lease remembers the last caller that passed this check, so that its puts do not visit the keys
- * again. A restart forgets that, so the charge is the same either way: once in each log entry.
+ * again. A restart forgets that, so the charge is the same either way: once in each log entry, and
+ * again whenever the caller or the permissions change within it.
+ *
+ * The charge goes to the command's budget of work (core/cost.h). If it depended on what a node
+ * remembers from earlier entries, only some members would reject a command as too expensive.
  */
 #include "storage/state/lease/lease_access.h"
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/siphash.h"
+#include "proto/rejection.h"
 #include "storage/encryption/curves.h"
 #include "storage/mvcc/lease/lease_keys.h"
 
@@ -20,7 +25,6 @@ struct access_check {
     struct sr_cost *cost;
     struct sr_access *access;
     const Strongroom__Caller *caller;
-    bool is_denied;
 };
 
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
@@ -28,6 +32,7 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
 {
     size_t count = 0;
     bool permitted = true;
+    /* This unpacks the names, and drops duplicates. Their order does not matter here. */
     SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(names, &count);
     for (size_t i = 0; permitted && i < count; i++) {
         permitted = sr_access_permits(access, caller, right, keys[i], (struct sr_bytes){0});
@@ -35,8 +40,9 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
     return permitted;
 }
 
-/* Not even root may if some are protected, or if a rule requires attribution and the call lacks it.
- */
+/* Whether @caller may write every possible key. Testing for the role root would not suffice:
+ * protected keys need a grant even for root, and a rule can require that a call is attributed,
+ * which means that it names an end user and a purpose. */
 static bool may_write_all(struct sr_access *access, const Strongroom__Caller *caller)
 {
     return sr_access_permits(access, caller, SR_RIGHT_WRITE, SR_SMALLEST_KEY, SR_NO_END);
@@ -45,16 +51,21 @@ static bool may_write_all(struct sr_access *access, const Strongroom__Caller *ca
 uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *caller)
 {
     uint8_t digest[SR_SHA256_BYTES];
+    /* The result identifies the user, so it must not differ between that user's calls. */
     Strongroom__Caller attributed = *caller;
     attributed.is_attributed = true;
     /* A lease without keys has nothing protected, so the role root can still revoke it. */
     if (may_write_all(access, &attributed) || sr_access_is_root(access, caller->user)) {
         return 0;
     }
+    /* The grantor is replicated, so it cannot use this node's keyed hash. The low bit keeps it from
+     * being 0, which means that any user may use the lease. */
     sr_check(sr_sha256(sr_bytes_of(caller->user), digest, NULL) == SR_OK);
     return sr_get_u64(digest) | 1;
 }
 
+/* A user with the grantor 0 is privileged in both directions: it can grant leases for others to
+ * use, and can use or revoke theirs. */
 static bool is_granted_by_other(const struct access_check *check, int64_t id)
 {
     struct sr_lease lease;
@@ -63,7 +74,9 @@ static bool is_granted_by_other(const struct access_check *check, int64_t id)
     return lease.grantor != 0 && caller != 0 && lease.grantor != caller;
 }
 
-/* Returns a nonzero keyed hash of all that the caller's permissions depend on. */
+/* Returns a nonzero keyed hash of all that the caller's permissions depend on. A change of the
+ * permissions thus invalidates the remembered caller. The key is secret, so that a user cannot
+ * choose a name that collides with another. */
 static uint64_t fingerprint_of(const struct access_check *check)
 {
     const uint8_t *key = check->cost->view->store->hash_key;
@@ -73,25 +86,29 @@ static uint64_t fingerprint_of(const struct access_check *check)
     return sr_siphash(key, (struct sr_bytes){(const uint8_t *)parts, sizeof(parts)}) | 1;
 }
 
+/* The search has no limit of its own, because the caller has charged for all keys, and apply cannot
+ * continue a command later. */
 static int check_keys(struct access_check *check, int64_t id, struct sr_err *err)
 {
-    struct sr_lease_search search = {.lease = id};
-    int status = sr_lease_search_step(&search, check->cost->view, SIZE_MAX, err);
-    if (status == SR_OK) {
-        check->is_denied =
-            !sr_lease_keys_permitted(&search.names, check->access, check->caller, SR_RIGHT_WRITE);
+    SR_AUTO(sr_lease_search_close) struct sr_lease_search search = {.lease = id};
+    SR_TRY(sr_lease_search_step(&search, check->cost->view, SIZE_MAX, err));
+    if (!sr_lease_keys_permitted(&search.names, check->access, check->caller, SR_RIGHT_WRITE)) {
+        return sr_reject(err, SR_API_PERMISSION_DENIED);
     }
-    sr_lease_search_close(&search);
-    return status;
+    return SR_OK;
 }
 
+/* Rejects the command unless its caller may use lease @id. Once the budget is exceeded, this
+ * returns SR_OK without a check, and sr_lease_access rejects the command for its cost. */
 static int check_lease(struct access_check *check, int64_t id, struct sr_err *err)
 {
     struct sr_cost *cost = check->cost;
     struct sr_lease_summary *lease = NULL;
-    if (!check->is_denied && cost->work.left != 0) {
+    if (cost->work.left != 0) {
         SR_TRY(sr_lease_summarize(cost->view, id, &lease, err));
     }
+    /* A put that names no lease attaches no key, even with ignore_lease, so it needs no check.
+     * Execution rejects a lease that does not exist. */
     if (lease == NULL) {
         return SR_OK;
     }
@@ -99,11 +116,13 @@ static int check_lease(struct access_check *check, int64_t id, struct sr_err *er
         lease->writer = 0; /* it may attach a key that the last writer may not write */
         return SR_OK;
     }
+    /* The weight is 0 if the lease has no keys. */
     if (lease->weight == 0 && is_granted_by_other(check, id)) {
-        check->is_denied = true;
-        return SR_OK;
+        return sr_reject(err, SR_API_PERMISSION_DENIED);
     }
     uint64_t writer = fingerprint_of(check);
+    /* The charge is waived only within the entry that is being applied. No member restarts in the
+     * middle of an entry, so all of them remember the same about it. */
     uint64_t index = cost->view->store->apply.applied_index + 1;
     if (lease->writer != writer || lease->writer_index != index) {
         sr_cost_lease(cost, lease, SR_LEASE_AUTHORIZE);
@@ -114,10 +133,10 @@ static int check_lease(struct access_check *check, int64_t id, struct sr_err *er
     if (lease->writer != writer) {
         SR_TRY(check_keys(check, id, err));
     }
-    if (!check->is_denied) {
-        lease->writer = writer;
-        lease->writer_index = index;
-    }
+    /* This stays true after the put, because the caller is authorized for the key that it
+     * attaches. */
+    lease->writer = writer;
+    lease->writer_index = index;
     return SR_OK;
 }
 
@@ -140,28 +159,29 @@ static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp 
 static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
                      struct sr_err *err)
 {
+    /* Authorization precedes the compares, so it covers both branches. */
     SR_TRY(check_ops(access_check, txn->success, txn->n_success, err));
     return check_ops(access_check, txn->failure, txn->n_failure, err);
 }
 
 int sr_lease_access(struct sr_cost *cost, struct sr_access *access,
-                    const Strongroom__Command *command, enum sr_api_error *ret_error,
-                    struct sr_err *err)
+                    const Strongroom__Command *command, struct sr_err *err)
 {
     struct access_check access_check = {.cost = cost, .access = access};
-    int status = SR_OK;
+    /* The nodes' own commands, such as an expiry, have no user. */
     if (command->user == NULL) {
         return SR_OK;
     }
     access_check.caller = command->user;
+    /* A grant affects no keys, and a delete only those for which it is authorized. Renewals are not
+     * commands, and renewal.c checks them. */
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
-        status = check_lease(&access_check, command->put->lease, err);
+        SR_TRY(check_lease(&access_check, command->put->lease, err));
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
-        status = check_txn(&access_check, command->txn, err);
+        SR_TRY(check_txn(&access_check, command->txn, err));
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
                command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
-        status = check_lease(&access_check, command->lease->revoke->id, err);
+        SR_TRY(check_lease(&access_check, command->lease->revoke->id, err));
     }
-    *ret_error = access_check.is_denied ? SR_API_PERMISSION_DENIED : sr_cost_error(cost);
-    return status;
+    return sr_reject(err, sr_cost_error(cost));
 }

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the pending actions in the order of their requests.
+ * Keeps the list of pending actions: requests that weaken protection, and so wait for a second
+ * administrator or for the end of a grace period, during which they can be canceled.
+ *
+ * - The list is in the order of the requests, so the oldest due action is carried out first.
+ * - An ID is never reused, so a confirmation applies only to what was reviewed.
+ * - A grace period counts the time that the leader reports, and does not end at a date. An outage,
+ *   in which no administrator can cancel, thus does not use it up (decision 0133).
  */
 #include "storage/state/pending/pending_list.h"
 
@@ -13,6 +19,8 @@ void sr_pending_open(struct sr_pending_list *list, Strongroom__V1__PolicyState *
     for (size_t i = 0; i < state->n_pending; i++) {
         list->actions[i] = state->pending[i];
     }
+    /* The unpacked array has no space for another action. The actions themselves are not copied.
+     * They can be modified in place, because @state is the command's own deep copy. */
     state->pending = list->actions;
     list->state = state;
 }
@@ -27,9 +35,13 @@ Strongroom__V1__PendingAction *sr_pending_by_id(const struct sr_pending_list *li
     return NULL;
 }
 
+/* A retried request has no ID, and finds its action in this way. It would otherwise add a second
+ * one, which would survive the cancellation of the first. */
 Strongroom__V1__PendingAction *sr_pending_like(const struct sr_pending_list *list,
                                                const Strongroom__V1__PendingAction *wanted)
 {
+    /* The object of an action is what it changes, such as one index or one legal hold. It includes
+     * the kind, so actions of different kinds never match. */
     SR_AUTO(sr_buf_close) struct sr_buf object = {0};
     SR_AUTO(sr_buf_close) struct sr_buf other = {0};
     sr_action_append_object(wanted, &object);
@@ -46,16 +58,24 @@ Strongroom__V1__PendingAction *sr_pending_like(const struct sr_pending_list *lis
 Strongroom__V1__PendingAction *sr_pending_add(struct sr_pending_list *list,
                                               const Strongroom__V1__PendingAction *action)
 {
+    sr_check(list->state->pending == list->actions); /* as sr_pending_open has left it */
+    /* The list is bounded, because it is part of the policy record, which every policy command
+     * rewrites. */
     if (list->state->n_pending == SR_PENDING_ACTIONS_MAX) {
         return NULL;
     }
+    /* The list has memory for one new action. A second one would overwrite it. */
     sr_check(list->added.id == 0);
+    /* The copy is shallow, so what @action points to must stay valid until the state is installed,
+     * which packs it. */
     list->added = *action;
     list->added.id = ++list->state->last_id;
     list->actions[list->state->n_pending++] = &list->added;
     return &list->added;
 }
 
+/* The action is not freed, because callers still describe it in the audit entry. NULL matches
+ * nothing, so the result of a search can be passed directly. */
 void sr_pending_remove(struct sr_pending_list *list, const Strongroom__V1__PendingAction *action)
 {
     size_t kept = 0;
@@ -71,6 +91,8 @@ void sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms)
 {
     for (size_t i = 0; i < list->state->n_pending; i++) {
         Strongroom__V1__PendingAction *action = list->actions[i];
+        /* An action is due when the two times are equal, and a state with more elapsed time is
+         * invalid. */
         uint64_t left_ms = action->grace_period_ms - action->elapsed_ms;
         /* A part of @elapsed_ms precedes an action that is new, so its period starts now. */
         if (action->is_counting) {
@@ -80,14 +102,20 @@ void sr_pending_elapse(struct sr_pending_list *list, uint64_t elapsed_ms)
     }
 }
 
+/* Adapts @state to a cluster that a restore or a promotion creates, which may lack the last changes
+ * of its predecessor. */
 void sr_pending_inherit(Strongroom__V1__PolicyState *state, uint64_t now_ms)
 {
+    /* The cluster from which this state comes may have assigned later IDs. The time in milliseconds
+     * is far above those, so the confirmation of a lost request cannot match a new one. */
     state->last_id = state->last_id > now_ms ? state->last_id : now_ms;
     for (size_t i = 0; i < state->n_pending; i++) {
+        /* A cancellation may have been lost, so administrators get a whole period to repeat it. */
         state->pending[i]->elapsed_ms = 0;
         state->pending[i]->is_counting = false;
     }
     for (size_t i = 0; i < state->n_emergencies; i++) {
+        /* Likewise, the previous cluster may have closed this emergency access to a subject. */
         state->emergencies[i]->is_open = false;
     }
 }

@@ -2,13 +2,21 @@
  *
  * Checks a command against the policy once more when it is applied. The node that proposed it may
  * have had an older policy, in which a revoked certificate or a former administrator was valid.
+ *
+ * The actor of a command is the name in its certificate, and its caller (command->user) has the
+ * user, which differs after a login with a password. A privacy officer is a user who handles legal
+ * holds and erasures without being an administrator. If the policy lists no administrators, the
+ * role root takes their place.
  */
 #include "storage/state/policy/admission.h"
 
-#include "storage/state/apply_internal.h"
-#include "storage/state/auth/users_state.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
 
-/* Whether only a PolicyChange may do what @command does. */
+/* Whether only a PolicyChange may do what @command does. Policy commands advance the grace period
+ * of erasures and add subject patterns as parts of their own work. As separate commands, these
+ * would avoid the policy's checks. */
 static bool bypasses_policy(const Strongroom__Command *command)
 {
     switch (command->operation_case) {
@@ -27,8 +35,12 @@ static bool is_former_administrator(const struct sr_policy *policy,
 {
     const Strongroom__Caller *caller = command->user;
     Strongroom__Command__OperationCase operation = command->operation_case;
+    /* A client needs to be an administrator for these, so the list applies whatever the node has
+     * marked. sr_policy_admit makes the exception for privacy officers. */
     bool needs_one = operation == STRONGROOM__COMMAND__OPERATION_POLICY ||
                      operation == STRONGROOM__COMMAND__OPERATION_BACKUP;
+    /* A role can permit these too. So the list matters only if the node has marked the caller as an
+     * administrator, which skips the check of its roles. */
     bool uses_right = operation == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
                       operation == STRONGROOM__COMMAND__OPERATION_ERASURE ||
                       operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
@@ -38,6 +50,9 @@ static bool is_former_administrator(const struct sr_policy *policy,
            !sr_policy_lists_administrator(policy, command->actor);
 }
 
+/* This is false for an officer who is also an administrator, because the cancellation of pending
+ * actions uses it to restrict the caller to holds and purges. Roles count only while authentication
+ * is enabled. */
 bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__Command *command)
 {
     const struct sr_policy *policy = sr_policy_current(store);
@@ -53,7 +68,10 @@ bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__
                : !sr_access_is_root(access, caller->user);
 }
 
-/* identity_command.c decides what a revoked administrator may do with these. */
+/* A revoked administrator keeps a limited right to these commands, so that a thief does not win by
+ * revoking first (decision 0222). Passing them is safe, because policy_change/identity_command.c
+ * lets it only revoke the administrator who revoked it, or reinstate itself once the CA has revoked
+ * that one's certificate. */
 static bool changes_identity(const Strongroom__Command *command)
 {
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY &&
@@ -69,25 +87,35 @@ static enum sr_api_error check_identity(const struct sr_identity_rules *rules,
     if (command->user == NULL) {
         return SR_API_NONE;
     }
+    /* The policy can bind a name to public keys, so that even the CA cannot impersonate it. Only
+     * administrative commands carry the fingerprint, which keeps the others small. For any other
+     * command, only the receiving node checks the binding, with a policy that is at most
+     * auth.max_staleness old. */
     bool has_key = command->key_fingerprint.len == SR_KEY_FINGERPRINT_BYTES;
     enum sr_api_error error =
         sr_identity_check(rules, command->actor, has_key ? command->key_fingerprint.data : NULL);
     if (error == SR_API_ADMINISTRATOR_REVOKED && changes_identity(command)) {
         return SR_API_NONE;
     }
+    /* A revoked user must not get in by logging in over another certificate. The fingerprint
+     * belongs to the actor's certificate, so it is not compared with the user's bindings. */
     return error != SR_API_NONE ? error : sr_identity_check(rules, command->user->user, NULL);
 }
 
 enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command)
 {
     const struct sr_policy *policy = sr_policy_current(store);
-    if (sr_policy_cache_revokes(&store->apply_context->policy, command->revocation_id)) {
+    /* sr_policy_current has just updated this cache. Revocations of certificates outlive the
+     * settings in a restore with a new policy, so they apply even while there is no policy. */
+    if (sr_policy_cache_revokes(store->apply_context->policy, command->revocation_id)) {
         return SR_API_CERTIFICATE_REVOKED; /* the node that accepted the connection was lagging */
     }
+    /* A new cluster has no policy until its leader has proposed the first one, and so has no list
+     * of administrators or bindings to check. */
     if (policy == NULL) {
         return SR_API_NONE;
     }
-    enum sr_api_error error = check_identity(&store->apply_context->policy.identities, command);
+    enum sr_api_error error = check_identity(&store->apply_context->policy->identities, command);
     if (error != SR_API_NONE) {
         return error;
     }

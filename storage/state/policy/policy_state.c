@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Validates, installs, and caches the policy record.
+ * Validates, installs, and caches the policy record. It holds the cluster's settings, the actions
+ * that wait for a second administrator, the revocations, and the indexes.
+ *
+ * Every record passes sr_policy_state_check, whether a command has built it or it was loaded. Other
+ * code relies on that: it copies lists such as the pending actions into arrays of fixed size, and
+ * asserts that the settings can be parsed.
+ *
+ * The record has two counters. The epoch counts all changes, including each step of an index build.
+ * The version counts only changes of the settings, and is 0 without any. Parsing the settings is
+ * slow, so a cache repeats that only for a new version.
  */
 #include "storage/state/policy/policy_state.h"
 
@@ -14,21 +23,15 @@
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/policy/index_definition.h"
-#include "storage/state/apply_internal.h"
-#include "storage/state/auth/users_state.h"
+#include "storage/state/auth/users.h"
 #include "storage/state/control/stamp.h"
-#include "storage/state/index/extract.h"
-#include "storage/state/policy/access_command.h"
-#include "storage/state/policy/emergency.h"
+#include "storage/state/core/context.h"
+#include "storage/state/pending/validate.h"
 #include "storage/state/policy/identities.h"
-#include "storage/state/policy/merge_action.h"
-#include "storage/state/policy/purge.h"
-
-enum { CACHED_VERSION };
 
 static uint64_t version_of(const struct sr_system_record *record)
 {
-    return record != NULL ? record->cached[CACHED_VERSION] : 0;
+    return record != NULL ? record->cached.policy_version : 0;
 }
 
 static bool are_valid(Strongroom__V1__PolicySetting *const *settings, size_t count)
@@ -41,11 +44,14 @@ static bool are_valid(Strongroom__V1__PolicySetting *const *settings, size_t cou
 
 static bool is_valid_action(const Strongroom__V1__PendingAction *action)
 {
+    /* An action is due when the two are equal, and the remaining time is their unsigned
+     * difference. */
     if (action->elapsed_ms > action->grace_period_ms) {
         return false;
     }
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
+        /* A pending policy becomes the record's settings, so it must pass the same checks. */
         return action->policy->n_settings > 0 &&
                are_valid(action->policy->settings, action->policy->n_settings);
     case SR_ACTION_KIND(DISCARD):
@@ -64,13 +70,28 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
     case SR_ACTION_KIND(RELEASE_HOLD):
         return true; /* checked again when it is carried out */
     case SR_ACTION_KIND(PURGE):
+        /* Internal keys, such as the chunks of blobs, are no records, and must be out of a purge's
+         * reach. */
         return action->purge->key.len > 0 && action->purge->key.len <= SR_HOLD_NAME_BYTES_MAX &&
                !sr_key_is_internal(sr_bytes_from(action->purge->key)) &&
                sr_purge_scope_is_valid(action->purge->scope);
+    /* No code could carry out an action of an unknown kind. */
     default:
         break;
     }
     return false;
+}
+
+static bool emergencies_are_valid(const Strongroom__V1__PolicyState *state)
+{
+    bool is_valid = state->n_emergencies <= SR_EMERGENCIES_MAX;
+    for (size_t i = 0; is_valid && i < state->n_emergencies; i++) {
+        /* An emergency access permits reads below its subject, and an empty one is a prefix of all
+         * keys. */
+        size_t size = state->emergencies[i]->subject.len;
+        is_valid = size > 0 && size <= SR_EMERGENCY_SUBJECT_BYTES_MAX;
+    }
+    return is_valid;
 }
 
 int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
@@ -79,25 +100,27 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     (void)store;
     const Strongroom__V1__PolicyState *state =
         sr_system_record_unpack(record, &strongroom__v1__policy_state__descriptor);
+    /* Epoch 0 stands for a missing record. The version must fit into half of sr_access_version. */
     bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
                     (state->version > 0) == (state->n_settings > 0) &&
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
                     state->n_finished_purges <= SR_PENDING_ACTIONS_MAX &&
                     state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
-                    sr_emergencies_are_valid(state) &&
-                    are_valid(state->settings, state->n_settings);
+                    emergencies_are_valid(state) && are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         is_valid = is_valid_action(state->pending[i]);
     }
     for (size_t i = 0; is_valid && i < state->n_indexes; i++) {
         is_valid = sr_index_is_valid(state->indexes[i]);
     }
+    /* These names are copied into rules of a fixed size. Their number is not limited here, because
+     * a takeover must keep all revocations, even beyond the limit for commands. */
     for (size_t i = 0; is_valid && i < state->n_revoked_identities; i++) {
         is_valid = sr_identity_name_is_valid(state->revoked_identities[i]->name);
     }
     if (is_valid) {
         record->epoch = state->epoch;
-        record->cached[CACHED_VERSION] = (unsigned)state->version;
+        record->cached.policy_version = state->version;
     }
     return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "policy: malformed");
 }
@@ -113,8 +136,12 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
                                   struct sr_hold_set *holds, struct sr_err *err)
 {
     next.epoch++;
+    /* The legal holds are stored in rows outside of this record. Their count and digest put them
+     * into the state hash, and show whether a store has all of those rows. */
     next.hold_count = sr_hold_set_summary(holds).count;
     next.hold_digest = sr_hold_set_summary(holds).digest;
+    /* @next borrows the command's memory. Packing gives the record its own copy, which the check
+     * unpacks as a restart would. So a state that could not be loaded is never installed. */
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_system_record *record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
@@ -125,6 +152,8 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
     }
     SR_SHARED const Strongroom__V1__PolicyState *before =
         sr_system_record_current(store, SR_SYSTEM_POLICY);
+    /* Control rows date each change, so that a restore or a promotion does not roll it back. They
+     * come from a comparison with the current record, so this precedes the installation. */
     sr_control_stamp_policy(store, before, record->message);
     sr_control_stamp_holds(store, sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).holds,
                            holds);
@@ -133,14 +162,18 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
                                     err);
 }
 
+/* For a restore whose old policy is unusable, for example because the keys of its administrators
+ * are lost. Revocations and legal holds stay, so that this neither admits a stolen certificate nor
+ * frees held records. */
 int sr_policy_state_drop_settings(struct sr_store *store, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *old =
         sr_system_record_current(store, SR_SYSTEM_POLICY);
     Strongroom__V1__PolicyState next = *old;
+    /* The leader of the restored cluster then proposes its initial policy
+     * (sr_policy_needs_init). */
     next.version = next.cluster_id = 0;
     next.n_settings = next.n_pending = 0;
-    (void)sr_apply_context_of(store);
     return sr_policy_state_install(store, next, err);
 }
 
@@ -159,6 +192,8 @@ uint64_t sr_store_policy_version(struct sr_store *store)
 
 bool sr_policy_needs_init(const struct sr_store *store, const Strongroom__V1__PolicyState *state)
 {
+    /* An inherited state has another cluster's ID. It may lack that cluster's last cancellations,
+     * so its grace periods must restart before any action is carried out. */
     return state->version == 0 || state->cluster_id != store->options.cluster_id;
 }
 
@@ -184,12 +219,15 @@ static void update(struct sr_policy_cache *cache, const struct sr_system_record 
     }
     cache->epoch = state->epoch;
     cache->version = state->version;
+    /* Revocations are not settings, and change without a new version. So these lists are rebuilt
+     * for each epoch. */
     sr_identity_rules_close(&cache->identities);
     cache->identities = sr_identities_rules(&cache->policy, state);
     sr_free(cache->revoked);
     cache->revoked = NULL;
     cache->revoked_count = state->n_revoked;
     if (state->n_revoked > 0) {
+        /* The state orders the IDs by age, to forget the oldest. Lookups need a sorted copy. */
         cache->revoked = sr_calloc(state->n_revoked, sizeof(uint64_t));
         memcpy(cache->revoked, state->revoked, state->n_revoked * sizeof(uint64_t));
         qsort(cache->revoked, state->n_revoked, sizeof(uint64_t), compare_ids);
@@ -206,6 +244,7 @@ void sr_policy_cache_close(struct sr_policy_cache *cache)
 
 bool sr_policy_cache_revokes(const struct sr_policy_cache *cache, uint64_t revocation_id)
 {
+    /* The ID 0 means that a command has no certificate. */
     return revocation_id != 0 && cache->revoked_count > 0 &&
            bsearch(&revocation_id, cache->revoked, cache->revoked_count, sizeof(uint64_t),
                    compare_ids) != NULL;
@@ -213,6 +252,7 @@ bool sr_policy_cache_revokes(const struct sr_policy_cache *cache, uint64_t revoc
 
 void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store)
 {
+    /* The policy rarely changes, so this test saves most calls from taking the store's mutex. */
     if (cache->epoch != atomic_load(&store->record_epochs[SR_SYSTEM_POLICY])) {
         struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_POLICY);
         update(cache, record);
@@ -220,16 +260,21 @@ void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *sto
     }
 }
 
+/* Apply cannot use the published record, as other threads do. That can lack the preceding commands,
+ * so members would decide differently. */
 const struct sr_policy *sr_policy_current(struct sr_store *store)
 {
-    struct sr_policy_cache *cache = &sr_apply_context_of(store)->policy;
+    struct sr_policy_cache *cache = store->apply_context->policy;
     update(cache, store->system_records[SR_SYSTEM_POLICY]);
     return cache->version > 0 ? &cache->policy : NULL;
 }
 
-/* A user without a certificate is no first person, because an administrator can create it.
- * Likewise, the role root does not make a second one, because the requester can grant it. Granting
- * the role privacy-officer is a pending action wherever there are subjects. */
+/* A confirmation must involve two people, so neither identity may be one that the other can create.
+ * A requester without a certificate cannot be confirmed, because an administrator can create such a
+ * user. The role root does not make an approver, because the requester could grant it. The role
+ * privacy-officer counts only if there are protected keys, since granting it is then a pending
+ * action itself. Before the first policy, there is no list to check. Only an erasure can be
+ * confirmed then, because policy commands are rejected. */
 bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver,
                            bool is_for_privacy_officers)
 {

@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lowering cluster.zone_failure_tolerance or storage.history_retention is a pending action.
- * Removing members and compacting have the same effects, so they must not be a way around that
- * wait.
+ * Keeps one stolen administrator's certificate from discarding replicas or history (decision 0219).
+ * Lowering cluster.zone_failure_tolerance or storage.history_retention is a pending action, which
+ * waits for a second administrator or for the grace period. Removing members and compacting have
+ * the same effects, so they must not be a way around that wait.
  *
  * Both are rejected, and do not become pending themselves. A removal that was safe when it was
- * requested could cost the quorum a week later. The way to do either is to change the policy first.
+ * requested could cost the quorum a week later. An operator first changes the policy, or grants the
+ * role compact, each of which waits.
  */
 #include "storage/state/policy/safeguards.h"
 
 #include <string.h>
 
 #include "proto/member.h"
-#include "storage/state/apply_internal.h"
 #include "storage/state/auth/users.h"
+#include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
 
 /* The voters, or the standbys of one region, that are left after a removal. */
 struct replicas {
@@ -22,12 +25,16 @@ struct replicas {
     bool keeps_zone; /* one of them is in the zone of the removed member */
 };
 
-/* A member slot has no data, and any administrator can add one. */
+/* A member without a feature level is a slot that no node has joined as. It has no data, and any
+ * administrator can add one, so it must not make up for a removed replica. Nor does a learner,
+ * which is neither a voter nor a standby, and counts toward no quorum. */
 static bool is_replica(const Strongroom__MemberInfo *member)
 {
     return member->feature_level > 0 && (member->voter || member->standby);
 }
 
+/* Whether @member can stand in for @removed. Standbys do not vote, and those of each region must be
+ * able to form a cluster of their own, so each group is counted separately. */
 static bool stays_beside(const Strongroom__MemberInfo *member,
                          const Strongroom__MemberInfo *removed)
 {
@@ -65,16 +72,21 @@ static bool keeps_enough_replicas(struct sr_store *store, const Strongroom__Clus
     SR_SHARED const Strongroom__Membership *membership =
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     const Strongroom__MemberInfo *removed = sr_cluster_member(membership, change->remove);
+    /* The membership code handles an unknown member. A tolerance of 0 promises no redundancy. */
     if (removed == NULL || !is_replica(removed) || tolerance == 0) {
         return true;
     }
     struct replicas left = replicas_without(membership, removed);
     /* A dead node is removed before its replacement is added. But an administrator can also make a
-     * node look dead, by sealing it, so a quorum of the minimum must stay. Standbys have no such
-     * bound, because all of them are dead after the loss of their region. */
+     * node look dead, by sealing it, so a majority of the minimum below must stay. Standbys have no
+     * such bound, because all of them are dead after the loss of their region. The receiving node
+     * copies this flag from the leader's report into the command, because apply must decide alike
+     * on all members. */
     if (change->is_member_down) {
         return removed->standby || left.count >= tolerance + 1;
     }
+    /* A majority of this many survives the tolerated failures. The zones matter only if the removal
+     * loses one, so a cluster that has too few can still replace a member within its zone. */
     size_t minimum = 2 * tolerance + 1;
     return left.count >= minimum && (left.keeps_zone || left.zones >= minimum);
 }
@@ -94,11 +106,13 @@ enum sr_api_error sr_safeguards_check(struct sr_store *store, const Strongroom__
     }
     const struct sr_policy *policy = sr_policy_current(store);
     const struct sr_access *access = store->apply_context->access;
-    /* Without a grace period, the caller could change the policy at once anyway. */
+    /* Without a grace period, the caller could change the policy at once anyway. A cluster without
+     * protected keys (subjects or audited prefixes) behaves like etcd. */
     if (policy == NULL || policy->erasure.grace_period_ms == 0 ||
         sr_access_protected_keys(access)->ranges.count == 0) {
         return SR_API_NONE;
     }
+    /* The role root is not enough. Granting the role compact is a pending action itself. */
     if (compacts) {
         return sr_access_has_role(access, command->user->user, SR_ROLE_COMPACT)
                    ? SR_API_NONE

@@ -14,6 +14,7 @@ from harness.auth.methods import field
 from harness.auth.users import run_confirmed
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.erasure.cluster import rejection, send, start_with_subjects
+from harness.library.client import connect
 
 KEY = audited.READS + "1/plan"
 STATED = ("--on-behalf-of", 'dr "x" purpose=y', "--purpose", "direct-care")
@@ -119,7 +120,9 @@ def test_a_role_can_require_the_end_user(cluster, tmp_path):
     assert "requires the metadata" in failure(cluster, "watch", "person/", "--prefix")
     assert "denied" in failure(cluster, "lease", "revoke", lease)
     cluster.strongroom("put", "person/20", "outside of the range")
-    cluster.strongroom("lock", "person/2/lock", *STATED, "--", "true")
+    with connect(cluster) as client:  # each of the requests behind a lock must name the end user
+        client.acquire("person/2/lock", ttl=600, on_behalf_of="dr x", purpose="direct-care")
+        client.release(on_behalf_of="dr x", purpose="direct-care")
     run_confirmed(cluster, *"role require-attribution care person/2/ --prefix --remove".split())
     cluster.strongroom("lease", "revoke", lease)
 

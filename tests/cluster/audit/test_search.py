@@ -11,6 +11,7 @@ import pytest
 from harness import messages as m
 from harness.audit.cluster import INCOMPLETE, configure, now, search
 from harness.audit.report import Report
+from harness.auth.declared import DECLARED
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import call
@@ -75,16 +76,22 @@ def test_credentials_are_not_mistaken_for_filters(audited):
 
 
 def test_every_operation_of_the_node_is_accepted(audited):
-    """If this fails, add the name to client/cli/audit/operations.c."""
+    """If this fails for an event, add its name to cli/audit/operations.c."""
+    for method in DECLARED:
+        denied = ["--denied"] if method.audit == "IF_REJECTED" else []
+        expect(audited, 1, "no-such-file", "no-such-file", "--operation", method.audit_name, *denied)
     source = "".join(path.read_text() for path in (ROOT / "node").rglob("*.c"))
-    methods = re.findall(r'^    \{"/[\w.]+\.(\w+/\w+)"(.*?)\},$', source, re.M | re.S)
-    assert len(methods) > 80
-    for path, rest in methods:
-        named = re.search(r'audit_name = "(.*?)"', rest)
-        name = named[1] if named else re.sub("([a-z])([A-Z])", r"\1_\2", path.removeprefix("KV/")).replace("/", ".").lower()
-        expect(audited, 1, "no-such-file", "no-such-file", "--operation", name, *["--denied"] * ("AUDITED" not in rest))
     events = set(re.findall(r'"((?:node|keys)\.\w+)"', source))
     expect(audited, 1, "no-such-file", "no-such-file", "--denied", "--operation", ",".join(events))
+
+
+def test_an_entry_shows_whether_the_history_was_read_with_its_values(audited):
+    with audited.nodes[0].channel() as channel:
+        for key, with_values in ((b"person/8", False), (b"person/9", True)):
+            request = m.HistoryRequest(key=key, with_values=with_values)
+            channel.unary_unary("/strongroom.v1.History/List")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+            [entry] = cli_json(audited, "audit", "search", "--key", key.decode(), "--reads")
+            assert ("with_values" in str(entry)) == with_values
 
 
 def test_reads_and_writes_by_any_operation(audited):

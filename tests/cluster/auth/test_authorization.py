@@ -8,7 +8,6 @@ import http.client
 import json
 import pathlib
 import random
-import re
 
 import grpc
 import pytest
@@ -16,13 +15,14 @@ from etcd3 import etcdrpc
 from google.protobuf import json_format
 
 from harness import messages
-from harness.auth.methods import API, KEY, METHODS, SERVED, Client, field
+from harness.auth.declared import DECLARED
+from harness.auth.methods import KEY, METHODS, SERVED, Client, field
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.faults.inject import give_clocks, set_clock
 
 # (path, method, request type name)
-PATHS = re.findall(r'\{"(/[^"]+)",\s+"/([^"]+)",\s+&[a-z0-9]+__(\w+)__descriptor',
-                   (API.parents[1] / "proto" / "gateway.c").read_text(encoding="utf-8"))
+PATHS = [(method.http_path, method.path[1:], method.request) for method in DECLARED if method.http_path]
+PATHS += [(f"/kv{path}", *rest) for path, *rest in PATHS if path in ("/lease/revoke", "/lease/timetolive", "/lease/leases")]
 DAY_S = 86400
 
 # ---- Clients ----
@@ -121,8 +121,7 @@ def test_grpc_authorization_matrix(with_auth):
 def test_json_authorization_matrix(with_auth):
     cluster, clients = with_auth
     clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))  # for any user
-    types = {name.lower(): kind for name, kind in vars(messages).items()}
-    rows = [(path, types[kind.replace("_", "")].FromString(request), allowed)
+    rows = [(path, messages.BY_C_NAME[kind].FromString(request), allowed)
             for method, request, allowed in METHODS for path, path_method, kind in PATHS if path_method == method]
     assert len({path for path, _, _ in rows}) == len(PATHS) > 45
     wrong = []

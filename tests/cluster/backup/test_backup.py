@@ -8,6 +8,7 @@ import subprocess
 import time
 
 from harness import search
+from harness.audit.report import Report
 from harness.backup.local import backup_cluster  # noqa: F401
 from harness.backup.local import DAY_MS
 from harness.backup.takeover import wait_announced
@@ -272,6 +273,8 @@ def test_a_deleted_incremental_backup_is_reported(backup_cluster):
         path.unlink()
     backups.wait_full_backups(2)
     wait_metric(backups, 'missing_detected_total{target="far",type="incremental"} 1')
+    Report(backups.cluster).expect("restores", "not met", "The target far has lost incremental backups")
+    Report(backups.cluster, "--since", "2201-01-01").expect_no("restores", "has lost")
 
 
 def test_a_target_in_another_region_is_rejected(backup_cluster):

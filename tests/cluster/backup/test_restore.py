@@ -281,10 +281,11 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     newest.write_bytes(newest.read_bytes()[:-1])
     assert_rejected("add --accept")
     work.mkdir(exist_ok=True)
-    with open(work / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        assert_rejected("another restore is running in")
-        assert (work / "lock").exists()
+    lock = os.open(work, os.O_RDONLY)
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    assert_rejected("another restore is running in")
+    assert work.exists()
+    os.close(lock)
     result = accept_losses(backed_up.restore(), SKIPPED_BACKUPS)
     assert result.returncode == 0, result.stderr
     assert "truncated: " in result.stderr and "skipped: the backup of" in result.stdout

@@ -175,6 +175,7 @@ def test_the_report_shows_a_later_failure_and_a_missing_tested_backup(make_clust
     tested.unlink()
     rescan_target()
     wait_report(cluster, "restores", "missing").expect("restores", "not met", "The tested backup is missing at far.")
+    Report(cluster).expect("restores", "not met", "The target far has lost full backups")
 
 
 def test_backup_test_needs_only_the_recovery_key(make_cluster):

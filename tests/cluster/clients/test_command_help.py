@@ -47,7 +47,7 @@ def prefix(tmp_path_factory):
     if re.search(r"^STRONGROOM_SANITIZE:\w+=.", (BUILD / "CMakeCache.txt").read_text(), re.M):
         pytest.skip("a build with sanitizers makes no man pages")
     path = tmp_path_factory.mktemp("prefix")
-    output("cmake", "--install", BUILD / "client" / "cli", "--prefix", path)
+    output("cmake", "--install", BUILD / "cli", "--prefix", path)
     return path
 
 
@@ -87,7 +87,7 @@ def test_subjects_commands_and_numbers_are_not_confused(line, error):
 
 def test_each_option_that_the_code_reads_is_defined():
     """Options are looked up by name, so a misspelled one would silently appear to be unset."""
-    source = "".join(path.read_text() for path in (ROOT / "client/cli").rglob("*.[ch]"))
+    source = "".join(path.read_text() for path in (ROOT / "cli").rglob("*.[ch]"))
     read = set(re.findall(r'\boption_(?:is_set|text|number|at)\(\s*[\w>-]+,\s*"([^"]*)"', source))
     defined = set(re.findall(r'(?:OPTION\(|\.key =)\s*"(--[\w-]+)', source))
     assert "--config" in read and read <= defined

@@ -153,7 +153,6 @@ def test_library_writes_are_applied_once_under_faults(other_writers, make_chaos_
     assert journal == [[f"journal/{number:020}", str(tag)] for number, tag in load.done("journal")]
     for watcher in map(str, range(WATCHERS)):
         assert [event for receiver, *event in load.output["event"] if receiver == watcher] == journal
-        assert [watcher, stored(cluster, "counter")[0][1]] in load.output["cached"]
     tokens = [token for _, token in load.done("fenced")]
     assert tokens == sorted(set(tokens))
 

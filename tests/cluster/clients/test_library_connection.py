@@ -12,7 +12,7 @@ import pytest
 
 from harness.auth.users import ROOT, setup_users
 from harness.cluster import Cluster, Pki, free_port, wait_for
-from harness.library.client import FAIL_FAST, PREFIX, connect, identity
+from harness.library.client import FAIL_FAST, PREFIX, TRY, connect, identity
 from harness.library.relay import Relay
 from harness.runner.soak import SOAK
 
@@ -111,17 +111,31 @@ def test_a_request_id_is_valid_for_nine_minutes_and_many_retries(client, call, c
         [1] if code == "OK" else [])
 
 
-def test_a_watch_reports_compaction_and_a_cache_reloads(single, relay, client):
+def test_a_watch_reports_compaction(single, relay, client):
     client.put("c/gone")
     client.watch("c/", flags=PREFIX)
-    client.cache_open("c/")
     with cut_off(relay), connect(single) as other:
         other.delete("c/gone")
         revision = other.put("c/new", "1").revision
         single.etcdctl("compaction", str(revision))
     assert client.next(expect="COMPACTED").revision == revision
-    assert client.cache_get("c/new", revision=revision).records[0].value == "1"
-    client.cache_get("c/gone", expect="NOT_FOUND")
+
+
+def test_records_below_the_lock_name_are_rejected(client):
+    client.put("person/1/name", "Ann")
+    for flags in (TRY, 0):
+        assert "record below it" in client.acquire("person/1", ttl=600, flags=flags, expect="INVALID").message
+    wait_for(lambda: len(client.get("person/1/", flags=PREFIX).records) == 1, "the deletion of the candidates' keys")
+
+
+def test_an_outage_is_not_reported_as_a_held_lock(single, relay, client):
+    with connect(single) as holder:
+        holder.acquire("held", ttl=600)
+        assert client.acquire("held", ttl=600, flags=TRY, expect="UNAVAILABLE").count == 1
+        wait_for(lambda: client.acquire("held", ttl=600, timeout_ms=1000, expect=None).count == 1, "a timeout in the queue")
+    with cut_off(relay):
+        failed = client.acquire("free", ttl=600, timeout_ms=300, expect=None)
+    assert failed.code in ("TIMEOUT", "UNAVAILABLE") and failed.count == 0
 
 
 def test_a_disconnected_lock_holder_is_notified_and_fenced(single, relay, client):

@@ -29,13 +29,11 @@ def use_everything(client):
     assert not client.status().exactly_once
     client.delete("j", flags=PREFIX)
     client.watch("j/", flags=PREFIX)
-    client.cache_open("j/")
     client.acquire("mutex", ttl=60)
     for value in "abc":
-        last = client.journal_append("j", value, fence=True)
+        client.journal_append("j", value, fence=True)
     client.release()
     assert client.values(3) == list("abc")
-    assert client.cache_get(f"j/{3:020}", revision=last.revision).records[0].value == "c"
     for limit in (0, 2):
         client.range("j/", flags=PREFIX, limit=limit)
         assert client.values(3) == list("abc")
@@ -181,8 +179,8 @@ def test_corrupt_responses_cause_no_crash_or_hang(proxy):
     codes = set()
     for number in range(100 if SOAK else 4):
         with Client(**proxy.config, timeout_ms=100) as client:
-            for call in ("status", "members", "watch", "cache_open", "counter_add", "next", "get",
-                         "journal_append", "cache_get", "range", "next", "delete", "lease_grant"):
+            for call in ("status", "members", "watch", "counter_add", "next", "get",
+                         "journal_append", "range", "next", "delete", "lease_grant"):
                 codes.add(getattr(client, call)(f"mangle{number}", ttl=2, expect=None).code)
             client.acquire(f"lock{number}", ttl=2, expect=None)
     assert codes - {"OK"}

@@ -146,7 +146,6 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
     staying.put("care/a", "replicated")
     added = kept.counter_add("care/n")
     kept.watch("care/a")
-    kept.cache_open("care/")
     leases = {kept: kept.acquire("care/kept", ttl=600).lease}
     previous.acquire("care/passed", ttl=600)
     erased.blob_create("care/blob", ttl=600)
@@ -167,7 +166,6 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
     erased.blob_write(value="x" * (1 << 20))
     wait_for(lambda: both.get("care/a").revision > before, "the chunk")
     lost = kept.put("care/a", "lost")
-    kept.cache_get("care/a", revision=lost.revision)
     logged_in = [open_client(stack, cluster, [old], follows_successor=True, **login) for login in (PASSWORD, PASSWORD_ONLY)]
     for client in logged_in:
         client.get("care/a")
@@ -179,7 +177,7 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
     assert cluster.get("care/a", nodes=[old]) == "lost"
     assert cluster.get("python", nodes=[new]) == "after"
 
-    assert kept.cache_get("care/a", flags=STALE).records[0].value == "replicated"
+    assert kept.get("care/a", flags=STALE).records[0].value == "replicated"
     kept.next(expect="COMPACTED")
     assert kept.counter_add("care/n", repeat=added.request_id).revision == added.revision
     assert kept.put("care/a", "lost", repeat=lost.request_id, fence=True).revision > lost.revision + 10 ** 6

@@ -24,7 +24,7 @@ def successor(cluster, tmp_path):
         yield made
 
 
-def test_watches_caches_and_leases_of_the_old_cluster_are_invalidated(cluster, successor):
+def test_watches_and_leases_of_the_old_cluster_are_invalidated(cluster, successor):
     survivor, *lost = cluster.nodes
     with contextlib.ExitStack() as stack:
         relay = stack.enter_context(Relay(lost[0].client_port))
@@ -36,7 +36,6 @@ def test_watches_caches_and_leases_of_the_old_cluster_are_invalidated(cluster, s
         for number, client in enumerate(clients):
             client.watch("care/a")
             client.put("care/a", "old")  # the watch has an unread event
-            client.cache_open("care/")
             leases.append(client.acquire(f"care/lock{number}", ttl=600).lease)
 
         # A wrong endpoint alone changes nothing.
@@ -50,7 +49,6 @@ def test_watches_caches_and_leases_of_the_old_cluster_are_invalidated(cluster, s
         for client, lease in zip(clients, leases):
             assert client.lease_wait(id=lease, expect=None).code in ("REPLACED", "EXPIRED")
             client.next(expect="REPLACED")
-            client.cache_get("care/a", flags=STALE, expect="REPLACED")
         staying.get("care/a", flags=STALE, expect="REPLACED")
         assert "another cluster" in staying.put("care/a", "misrouted", expect="REPLACED").message
 

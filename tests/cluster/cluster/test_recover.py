@@ -3,6 +3,7 @@
 join."""
 
 import hashlib
+import shlex
 import shutil
 import socket
 import subprocess
@@ -40,6 +41,22 @@ def lost_cluster(cluster):
     for node in cluster.nodes:
         node.kill()
     return cluster
+
+
+def test_a_second_run_leaves_the_files_of_a_running_recovery(lost_cluster, tmp_path):
+    """The second run is part of the first one's key command, which runs after its source is copied."""
+    first, second, _ = lost_cluster.nodes
+    report = [str(STRONGROOM), "cluster", "recover", "--report", "--config", str(first.config_path), "--from-dir"]
+    work = first.data_dir.with_suffix(".recovering")
+    (work / "interrupted").mkdir(parents=True)
+    other = shlex.join([*report, f"{second.data_dir}={second.master_key_path}"])
+    script = tmp_path / "key.sh"
+    script.write_text(f"{other} >{tmp_path}/other 2>&1; ls {work} >{tmp_path}/left; cat {first.master_key_path}")
+    result = subprocess.run([*report, f"{first.data_dir}=command:sh {script}"], capture_output=True, text=True)
+    assert (tmp_path / "left").read_text() == "copy-0\n"
+    assert "another recovery is running in" in (tmp_path / "other").read_text()
+    assert result.returncode == 0, result.stderr
+    assert not work.exists()
 
 
 def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):

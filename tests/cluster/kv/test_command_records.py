@@ -124,7 +124,7 @@ def test_only_the_cluster_limits_the_operations_of_a_txn(one_node):
     (["get"], "missing argument: KEY"), (["get", "a", "--from-key"], "unknown option: --from-key"), (["get", "a", "--what"], "--what"),
     (["get", "a", "-o", "xml"], "must be one of text|json"), (["get", "a", "--revision", "1x"], "--revision"),
     (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "mutually exclusive"),
-    (["put", "a", "b", "--request-id", "12"], "--request-id"), (["put", "a", "b", "--fence"], "strongroom lock"),
+    (["put", "a", "b", "--request-id", "12"], "--request-id"),
     (["put", "a", "--file", "/dev/zero"], "more than"), (["put", "a", "b", "--lease", ""], "--lease"),
     (["lease"], "keep-alive"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
     (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),

@@ -40,3 +40,15 @@ def test_compressed_values_are_replicated_exported_and_restored(deployment, tmp_
     shutil.rmtree(deployment.nodes[0].data_dir)
     deployment.restore()
     assert records(deployment.start()) == expected
+
+
+def test_a_transaction_keeps_one_value_and_compresses_another(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    cluster.storage["compression_min_bytes"] = 4096
+    start_with_subjects(cluster)
+    node = cluster.wait_leader()
+    put(node, b"a", b"1")
+    puts = [messages.PutRequest(key=b"a", ignore_value=True), messages.PutRequest(key=b"b", value=b"x" * 200_000)]
+    for order in (puts, reversed(puts)):
+        send(node, messages.TxnRequest(success=[messages.RequestOp(request_put=request) for request in order]))
+    assert all(records(member) == {b"a": b"1", b"b": b"x" * 200_000} for member in cluster.nodes)

@@ -12,6 +12,7 @@ from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import deployment  # noqa: F401
+from harness.library.client import PREFIX, connect
 
 LONGEST = 32768
 STEM = b"ward/".ljust(LONGEST, b"w")
@@ -44,8 +45,10 @@ def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: 
                 rpc_pb2.PutRequest(key=key, value=value, lease=7 if key.endswith(b"a") else 0))
     put(node, SUBJECT + b"notes", b"erased")
     assert erase(cluster, SUBJECT.decode(), "--wait", str(WAIT_TIMEOUT_S))["records"] == 1
-    locked = cluster.strongroom("lock", "l" * (LONGEST - 17), "--", "printenv", "STRONGROOM_LOCK_KEY")
-    assert locked.stdout.startswith("l" * (LONGEST - 17) + "/")
+    with connect(cluster) as client:
+        client.acquire("l" * (LONGEST - 17), ttl=600)
+        assert len(client.get("l" * (LONGEST - 17) + "/", flags=PREFIX).records) == 1
+        client.release()
 
     # The audit log distinguishes keys that differ only in their last byte.
     assert cluster.strongroom("get", STEM.decode()).stdout.strip() == state[STEM].decode()

@@ -152,7 +152,7 @@ class Client:
 def compared(tmp_path):
     """Three nodes that compare their states every second."""
     cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 500, "index_buffer_entries": 1000,
-                                            "log_segment_bytes": 4 << 20})
+                                            "log_segment_bytes": 4 << 20, "compression_min_bytes": 1000})
     for node in cluster.nodes:
         config = type(node).config(node)
         config["cluster"]["consistency_check_interval"] = "1s"

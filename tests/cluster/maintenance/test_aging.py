@@ -22,6 +22,7 @@ from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
+from harness.library.client import connect
 from harness.process import peak_mib
 from harness.runner.soak import SOAK
 
@@ -91,12 +92,14 @@ class Application:
 
     def take_lock(self):
         """Uses the client library, which must log in and retry by itself."""
-        done = self.node.cluster.strongroom("lock", "--ttl", "5", "/locks/job", "--", "true", check=False,
-                                            env={"STRONGROOM_USER": "care", "STRONGROOM_PASSWORD": self.password})
-        if done.returncode != 0:
-            self.errors[done.stderr.strip()] += 1
+        with connect(self.node.cluster, user="care", password=self.password) as client:
+            result = client.acquire("/locks/job", ttl=5, expect=None)
+            if result.code == "OK":
+                result = client.release(expect=None)
+        if result.code != "OK":
+            self.errors[f"lock: {result.message}"] += 1
         time.sleep(0.3)
-        return done.returncode == 0
+        return result.code == "OK"
 
     def list_objects(self):
         try:

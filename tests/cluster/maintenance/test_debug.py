@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that the archive from `strongroom node debug` contains the diagnostics and no secrets."""
+"""Tests that the report from `strongroom node debug` contains the diagnostics and no secrets."""
 
 import json
 import pathlib
 import re
 import signal
-import tarfile
 
 import pytest
 
@@ -18,11 +17,13 @@ MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").
 
 
 def collect(node, name, *options):
-    """Returns the archive's sections by name, and the names of the missing ones."""
+    """Returns the report's sections by name, and the names of the missing ones."""
     lines = cli_json(node.cluster, "node", "debug", "--config", node.config_path, "--log", node.log_path,
                  "--out", node.dir / name, *options)
-    with tarfile.open(lines[-1]["file"]) as archive:
-        sections = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}
+    directory = pathlib.Path(lines[-1]["directory"])
+    assert directory.stat().st_mode & 0o777 == 0o700
+    assert {file.stat().st_mode & 0o777 for file in directory.iterdir()} == {0o600}
+    sections = {file.name: file.read_text() for file in directory.iterdir()}
     for text in sections.values():
         assert not re.findall(f".*(?:planted|{b'planted'.hex()}|cGxhbnRl|PRIVATE KEY).*", text)
     missing = {line["section"] for line in lines[:-1]}
@@ -65,7 +66,7 @@ def start_with_secrets(cluster, log_format, has_tls):
 
 
 @pytest.mark.parametrize("log_format, has_tls", [("logfmt", False), ("json", True)])
-def test_debug_archive_of_a_running_hung_and_crashed_node(one_node, log_format, has_tls):
+def test_debug_report_of_a_running_hung_and_crashed_node(one_node, log_format, has_tls):
     node = start_with_secrets(one_node, log_format, has_tls)
     sections, missing = collect(node, "runs")
     assert missing <= {"stacks.txt"}  # a thread may exit during the collection
@@ -86,3 +87,6 @@ def test_debug_archive_of_a_running_hung_and_crashed_node(one_node, log_format, 
     node.wait_exit()
     sections, missing = collect(node, "crashed")
     assert missing == {"status.json", "metrics.txt", "stacks.txt"}
+
+    again = one_node.strongroom("node", "debug", "--config", node.config_path, "--out", node.dir / "crashed", check=False)
+    assert again.returncode == 1 and "specify a new directory" in again.stderr

@@ -12,14 +12,26 @@ UNKNOWN = {"TIMED_OUT", "TIMED_OUT_LEADER", "TIMED_OUT_CONNECTION", "TIMED_OUT_A
            "TRANSFER_TIMED_OUT", "OUTCOME_UNKNOWN", "LOG_IN_AGAIN"}
 
 
-def test_the_table_has_every_error():
+def declared_errors():
+    """Returns the name, code, retry class, and documented outcome of each error."""
     text = re.sub(r"\s*\\\n\s*", " ", API_ERROR_H.read_text())
-    errors = re.findall(r'X\((\w+), (\w+), ((?:"[^"]*"\s*)+)\)', text)
+    errors = re.findall(r'X\((\w+), (\w+), (\w+), ((?:"[^"]*"\s*)+)\)', text)
     assert len(errors) > 50
-    for name, code, parts in errors:
-        if name != "NONE":
-            expected = ("unknown" if name in UNKNOWN else
-                        "pending" if name == "ACCESS_PENDING" else
-                        "yes" if name == "RESULT_NOT_STORED" else "no")
-            outcome = did_it_happen(code, "".join(re.findall(r'"([^"]*)"', parts)))
-            assert outcome == expected, name
+    return [(name, code, retry, did_it_happen(code, "".join(re.findall(r'"([^"]*)"', parts))))
+            for name, code, retry, parts in errors if name != "NONE"]
+
+
+def test_the_table_has_every_error():
+    for name, _, _, outcome in declared_errors():
+        expected = ("unknown" if name in UNKNOWN else
+                    "pending" if name == "ACCESS_PENDING" else
+                    "yes" if name == "RESULT_NOT_STORED" else "no")
+        assert outcome == expected, name
+
+
+def test_the_retry_classes_agree_with_the_table():
+    for name, code, retry, outcome in declared_errors():
+        if retry != "BY_CODE":
+            assert outcome == ("yes" if name == "RESULT_NOT_STORED" else "no"), name
+        elif code == "UNAVAILABLE" and name != "LOCK_KEY_CHANGED":  # our libraries do not use the services that return it
+            assert outcome == "unknown", f"{name} needs a retry class"

@@ -1,18 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every RPC with a sample request and the callers that may use it."""
+"""Every RPC with a sample request and the callers that may use it.
 
-import pathlib
-import re
+The callers are listed by hand. If they were derived from the flags of the server, a wrong flag would pass the tests.
+"""
 
 import grpc
 from etcd3 import etcdrpc
 
+from harness.auth.declared import DECLARED
 from harness.cluster import WAIT_TIMEOUT_S
 
-API = pathlib.Path(__file__).resolve().parents[3] / "node" / "api"
-# The paths in the method tables of all services.
-SERVED = [path for source in sorted(API.rglob("*.c"))
-          for path in re.findall(r'^    \{"(/[^"]+)"', source.read_text(encoding="utf-8"), re.M)]
+SERVED = [method.path for method in DECLARED]
 
 ALL = {"no token", "expired", "inactive", "locked out", "no role", "reader", "writer", "root"}
 USERS = {"no role", "reader", "writer", "root"}

@@ -8,7 +8,6 @@
  *   done KIND NUMBER TAG     this write produced NUMBER
  *   unknown, resolved        the outcome of a write was unknown, or became known
  *   event CLIENT KEY VALUE   a watch event from the journal
- *   cached CLIENT NUMBER     the final cached value of the counter
  *   wrong TEXT               a violated guarantee
  */
 #include <inttypes.h>
@@ -22,7 +21,7 @@
 #include "tests/harness/programs/library_caller.h"
 
 #define CLIENTS    16
-#define WATCHERS   6 /* the first clients also have a watch and a cache */
+#define WATCHERS   6 /* the first clients also have a watch */
 #define TIMEOUT_MS 30000
 #define LOCK_TTL_S 2
 
@@ -38,8 +37,6 @@ struct worker {
     char value[32];
     struct strongroom_txn *txn;
     struct strongroom_stream *watch;
-    struct strongroom_cache *cache;
-    int64_t cached;
     _Atomic int64_t events;
 };
 
@@ -223,31 +220,15 @@ static void begin_watching(struct worker *worker)
         .timeout_ms = TIMEOUT_MS, .flags = STRONGROOM_PREFIX, .revision = 1};
     sr_check(CALL(caller, all, strongroom_watch, caller->client, strongroom_text("journal/"),
                   &worker->watch) == STRONGROOM_OK);
-    sr_check(CALL(caller, long_timeout, strongroom_cache_open, caller->client,
-                  strongroom_text(keys[COUNTER]), &worker->cache) == STRONGROOM_OK);
     request_events(worker);
-}
-
-static void read_cache(struct worker *worker)
-{
-    struct caller *caller = &worker->caller;
-    CALL(caller, some_deadline(worker), strongroom_cache_get, worker->cache,
-         strongroom_text(keys[COUNTER]));
-    if (succeeded(caller, STRONGROOM_NOT_FOUND, "cache")) {
-        expect(caller, caller->number >= worker->cached, "the cache went back");
-        worker->cached = caller->number;
-    }
 }
 
 static void catch_up(struct worker *worker)
 {
-    for (unsigned ms = 0; ms < TIMEOUT_MS && (writing > 0 || worker->events < made[JOURNAL] ||
-                                              worker->cached < made[COUNTER]);
+    for (unsigned ms = 0; ms < TIMEOUT_MS && (writing > 0 || worker->events < made[JOURNAL]);
          ms += 20) {
         caller_pause(&worker->caller, 20);
-        read_cache(worker);
     }
-    printf("cached %u %" PRId64 "\n", worker->index, worker->cached);
 }
 
 static void *work(void *arg)
@@ -262,9 +243,6 @@ static void *work(void *arg)
     }
     while (!stopping) {
         count(worker);
-        if (watches) {
-            read_cache(worker);
-        }
         caller_pause(&worker->caller, draw(worker, 2 * pause_ms + 1));
     }
     writing--;
@@ -273,7 +251,6 @@ static void *work(void *arg)
     }
     strongroom_close(worker->caller.client);
     strongroom_stream_close(worker->watch);
-    strongroom_cache_close(worker->cache);
     strongroom_txn_free(worker->txn);
     return NULL;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A libstrongroom client controlled by client.py. Each input line is a call in JSON, and each
- * output line is its result. It holds at most one stream, one cache, one lock, and one upload.
+ * output line is its result. It holds at most one stream, one lock, and one upload.
  */
 #include <jansson.h>
 #include <malloc.h>
@@ -16,7 +16,6 @@
 
 static struct strongroom *client;
 static struct strongroom_stream *stream;
-static struct strongroom_cache *cache;
 static struct strongroom_lock lock;
 static struct strongroom_blob *blob;
 static json_t *request;
@@ -91,11 +90,6 @@ static void call(const struct strongroom_options *options, const struct strongro
         (is("range") ? strongroom_range : strongroom_watch)(client, key, &stream, options, ret);
     } else if (is("next")) {
         strongroom_next(stream, options, ret);
-    } else if (is("cache_open")) {
-        strongroom_cache_close(cache);
-        strongroom_cache_open(client, key, &cache, options, ret);
-    } else if (is("cache_get")) {
-        strongroom_cache_get(cache, key, options, ret);
     } else if (is("lease_grant")) {
         strongroom_lease_grant(client, number("ttl"), options, ret);
     } else if (is("lease_wait")) {
@@ -148,11 +142,12 @@ static json_t *describe(const struct strongroom_result *result)
     for (size_t i = 0; i < sizeof result->request_id.bytes; i++) {
         json_array_append_new(id, json_integer(result->request_id.bytes[i]));
     }
-    return json_pack("{ss so ss ss so so sI sI sI sb}", "code", strongroom_code_name(result->code),
-                     "message", string(strongroom_text(result->message)), "endpoint",
-                     result->endpoint, "hint", result->hint, "records", records, "request_id", id,
-                     "revision", (json_int_t)result->revision, "number", (json_int_t)result->number,
-                     "lease",
+    return json_pack("{ss so ss ss so so sI sI sI sI sb}", "code",
+                     strongroom_code_name(result->code), "message",
+                     string(strongroom_text(result->message)), "endpoint", result->endpoint, "hint",
+                     result->hint, "records", records, "request_id", id, "revision",
+                     (json_int_t)result->revision, "number", (json_int_t)result->number, "count",
+                     (json_int_t)result->count, "lease",
                      (json_int_t)(result->lock != NULL ? result->lock->lease : result->lease),
                      "exactly_once", result->status != NULL && result->status->exactly_once);
 }
@@ -176,7 +171,10 @@ static json_t *respond(void)
     for (size_t i = 0; i < sizeof id.bytes; i++) {
         id.bytes[i] = (uint8_t)json_integer_value(json_array_get(repeat, i));
     }
+    const struct strongroom_caller caller = {.on_behalf_of = text("on_behalf_of"),
+                                             .purpose = text("purpose")};
     struct strongroom_options options = {
+        .caller = caller.on_behalf_of != NULL ? &caller : NULL,
         .timeout_ms = (uint32_t)number("timeout_ms"),
         .flags = (uint32_t)number("flags"),
         .revision = number("revision"),
@@ -206,7 +204,6 @@ int main(void)
         json_decref(request);
     }
     strongroom_stream_close(stream);
-    strongroom_cache_close(cache);
     strongroom_blob_close(blob);
     strongroom_close(client);
     return 0;

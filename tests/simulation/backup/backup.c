@@ -34,7 +34,7 @@ void backup_init(struct world *world)
     struct backup *backup = &world->backup;
     create_recovery_key(world);
     target_init(world);
-    backup->target = (struct sr_config_target){.name = name, .url = url};
+    backup->target = (struct sr_config_target){.name = name, .settings.url = url};
     backup->config = (struct sr_config_backup){.targets = &backup->target,
                                                .targets_count = 1,
                                                .recovery_keys = &backup->key_text,

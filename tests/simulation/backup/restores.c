@@ -23,7 +23,6 @@ static uint64_t hash_records(struct sr_store *store, const struct timed_read *re
 {
     uint8_t bounds[] = {1, read->time_ms != 0 ? ERASURES_PREFIX[0] : UINT8_MAX};
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    enum sr_api_error error = SR_API_NONE;
     struct sr_view *view = NULL;
     struct sr_buf body = {0};
     struct sr_err err;
@@ -32,7 +31,7 @@ static uint64_t hash_records(struct sr_store *store, const struct timed_read *re
     request.revision = read->revision;
     struct sr_range *range = sr_range_new(&request);
     sr_check(sr_view_open(store, &view, &err) == SR_OK);
-    sr_check(sr_range_step(range, view, INT32_MAX, &error, &err) == SR_OK);
+    sr_check(sr_range_step(range, view, INT32_MAX, &err) == SR_OK);
     sr_range_pack(range, &body);
     uint64_t hash = check_hash(0, body.data, body.size);
     sr_buf_close(&body);

@@ -230,25 +230,25 @@ static int remove_object(struct sr_target *target, const char *name, struct sr_e
 WRAP(int, sr_target_open_s3,
      (const struct sr_target_config *config, struct sr_target **ret, struct sr_err *err))
 {
-    static const struct sr_target_kind kind = {.close = memory_close,
-                                               .wake = memory_wake,
-                                               .probe = transmit,
-                                               .put_begin = memory_put_begin,
-                                               .put_write = memory_put_write,
-                                               .put_finish = put_finish,
-                                               .put_abort = memory_put_abort,
-                                               .get = get,
-                                               .head = head,
-                                               .list = list,
-                                               .remove = remove_object,
-                                               .clean = memory_clean};
+    static const struct sr_target_operations operations = {.close = memory_close,
+                                                           .wake = memory_wake,
+                                                           .probe = transmit,
+                                                           .put_begin = memory_put_begin,
+                                                           .put_write = memory_put_write,
+                                                           .put_finish = put_finish,
+                                                           .put_abort = memory_put_abort,
+                                                           .get = get,
+                                                           .head = head,
+                                                           .list = list,
+                                                           .remove = remove_object,
+                                                           .clean = memory_clean};
     struct connection *connection = sr_zalloc(sizeof(*connection));
     (void)config;
     (void)err;
     connection->member = threads_member();
     connection->production = connection->member->world->production;
     connection->checked_ns = WORLD_NEVER;
-    connection->memory.base.kind = &kind;
+    connection->memory.base.operations = &operations;
     connection->memory.bucket = connection->production->backup.bucket;
     *ret = &connection->memory.base;
     return SR_OK;

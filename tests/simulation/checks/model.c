@@ -13,7 +13,7 @@
 #include "proto/command.pb-c.h"
 #include "proto/message.h"
 #include "storage/state/blob/format.h"
-#include "storage/state/kv/command_values.h"
+#include "storage/state/values/command_values.h"
 #include "tests/simulation/world.h"
 
 /* ---- Lists ---- */

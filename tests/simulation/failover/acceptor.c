@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Serves strongroom.v1.Failover with sr_failover_accept, as node/promotion.c does. A simulated
- * signature is the digest itself.
+ * Serves strongroom.v1.Failover with sr_failover_accept, as node/daemon/promotion.c does. A
+ * simulated signature is the digest itself.
  */
 #include <string.h>
 

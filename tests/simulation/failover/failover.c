@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Does what node/promotion.c and the hellos of node/peer do
+ * Does what node/daemon/promotion.c and the hellos of node/peer do
  * in a real node.
  */
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the steps that sr_failover_plan chooses, as client/cli/cluster/promote.c does. Each call
+ * Runs the steps that sr_failover_plan chooses, as cli/cluster/promote.c does. Each call
  * takes time and can be lost, so a step may rest on a stale survey. Faults target the member that
  * was called, and the command is interrupted at any point.
  */

@@ -15,8 +15,8 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/erasure/erasure.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/subject/erasure.h"
 
 struct history history;
 

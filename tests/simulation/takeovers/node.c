@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Starts a node from its data directory, in the order of node/node.c, with the product's store,
- * log, backup threads, gate, and the controller's tasks for the policy, the backup secret, and
- * erasures.
+ * Starts a node from its data directory, in the order of node/daemon/node.c, with the product's
+ * store, log, backup threads, gate, and the controller's tasks for the policy, the backup secret,
+ * and erasures.
  *
  * A cluster has one voter, which commits a command by appending and applying it.
  */
@@ -22,7 +22,7 @@
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/entry.h"
-#include "storage/state/erasure/subject_command.h"
+#include "storage/state/subject/subject_command.h"
 #include "tests/simulation/takeovers/history.h"
 
 #define ROUND_MS          500

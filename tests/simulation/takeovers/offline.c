@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "client/cli/commands.h"
-#include "client/cli/offline/takeover.h"
+#include "cli/commands.h"
+#include "cli/offline/takeover.h"
 #include "node/datadir/from_recovery_source.h"
 #include "tests/simulation/takeovers/history.h"
 

@@ -6,40 +6,36 @@
  */
 #include <string.h>
 
-#include "client/cli/access/merge_changes.h"
+#include "cli/access/merge_changes.h"
 #include "proto/erasure.pb-c.h"
 #include "storage/backup/takeover/control_fetch.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/state/erasure/erasure.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/subject/erasure.h"
 #include "tests/simulation/takeovers/history.h"
 
 /* ---- Merging ---- */
-
-static bool calls(const struct merge_change *change, const char *method)
-{
-    return strcmp(strrchr(change->method, '.') + 1, method) == 0;
-}
 
 /* The workload causes no other calls. */
 static void make_call(struct node *node, const struct merge_change *change)
 {
     void *request = change->request;
-    if (calls(change, "Policy/Hold")) {
+    if (change->method == SR_METHOD_POLICY_HOLD) {
         (void)workload_change_policy(node, SR_POLICY_CHANGE(HOLD, hold, request));
-    } else if (calls(change, "Policy/ReleaseHold")) {
+    } else if (change->method == SR_METHOD_POLICY_RELEASE_HOLD) {
         (void)workload_change_policy(node, SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, request));
-    } else if (calls(change, "Policy/Cancel")) {
+    } else if (change->method == SR_METHOD_POLICY_CANCEL) {
         (void)workload_change_policy(node, SR_POLICY_CHANGE(CANCEL, cancel, request));
-    } else if (calls(change, "Auth/UserDelete")) {
+    } else if (change->method == SR_METHOD_AUTH_USER_DELETE) {
         Strongroom__AuthChange auth = SR_AUTH_CHANGE(USER_DELETE, user_delete, request);
         (void)node_commit(node, SR_COMMAND(AUTH, auth, &auth));
-    } else if (calls(change, "Erasure/Erase") || calls(change, "Erasure/Cancel")) {
+    } else if (change->method == SR_METHOD_ERASURE_ERASE ||
+               change->method == SR_METHOD_ERASURE_CANCEL) {
         const Strongroom__V1__EraseRequest *erase = request;
         (void)workload_change_erasure(node, sr_bytes_from(erase->subject),
-                                      calls(change, "Erasure/Cancel"));
+                                      change->method == SR_METHOD_ERASURE_CANCEL);
     } else {
-        world_violate("failure: the simulator cannot call %s", change->method);
+        world_violate("failure: the simulator cannot call %s", sr_method(change->method)->path);
     }
 }
 

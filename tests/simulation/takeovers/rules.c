@@ -4,7 +4,7 @@
  * The linker replaces only calls from other files, and each of these functions has its callers
  * there.
  */
-#include "client/cli/offline/takeover.h"
+#include "cli/offline/takeover.h"
 #include "node/backup/attempt.h"
 #include "node/backup/witnesses.h"
 #include "node/failover/statement.h"

@@ -198,23 +198,23 @@ static int remove_object(struct sr_target *target, const char *name, struct sr_e
 WRAP_CHECKED(int, sr_target_open_s3,
              (const struct sr_target_config *config, struct sr_target **ret, struct sr_err *err))
 {
-    static const struct sr_target_kind kind = {.close = memory_close,
-                                               .wake = memory_wake,
-                                               .probe = transmit,
-                                               .put_begin = put_begin,
-                                               .put_write = memory_put_write,
-                                               .put_finish = put_finish,
-                                               .put_abort = memory_put_abort,
-                                               .get = get,
-                                               .head = head,
-                                               .list = list,
-                                               .remove = remove_object,
-                                               .clean = memory_clean};
+    static const struct sr_target_operations operations = {.close = memory_close,
+                                                           .wake = memory_wake,
+                                                           .probe = transmit,
+                                                           .put_begin = put_begin,
+                                                           .put_write = memory_put_write,
+                                                           .put_finish = put_finish,
+                                                           .put_abort = memory_put_abort,
+                                                           .get = get,
+                                                           .head = head,
+                                                           .list = list,
+                                                           .remove = remove_object,
+                                                           .clean = memory_clean};
     struct connection *connection = sr_zalloc(sizeof(*connection));
     (void)err;
     connection->target = sr_target_same_url(config->url, target_urls[1]);
     connection->process = process_current();
-    connection->memory.base.kind = &kind;
+    connection->memory.base.operations = &operations;
     connection->memory.bucket = &buckets[connection->target];
     *ret = &connection->memory.base;
     return SR_OK;

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "storage/encryption/aead.h"
-#include "storage/state/erasure/erasure.h"
-#include "storage/state/erasure/subject_command.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/subject/erasure.h"
+#include "storage/state/subject/subject_command.h"
 #include "tests/simulation/takeovers/history.h"
 
 #define REASON "simulated"

@@ -20,7 +20,7 @@ static bool is_intact(struct sr_view *view, struct sr_bytes key, int64_t revisio
     SR_AUTO(sr_buf_close) struct sr_buf data = {0};
     struct sr_blob blob;
     uint8_t hash[SR_DIGEST_BYTES];
-    return sr_blob_find(view, key, &revision, &blob, &(enum sr_api_error){0}, NULL) == SR_OK &&
+    return sr_blob_find(view, key, &revision, &blob, NULL) == SR_OK &&
            sr_blob_read_chunk(view, &blob, revision, 0, &data, NULL) == SR_OK &&
            sr_digest_of(sr_buf_bytes(&data), hash) &&
            sr_digest_of((struct sr_bytes){hash, sizeof(hash)}, hash) &&
@@ -64,8 +64,7 @@ static void propose_put(struct member *leader, struct sr_bytes key, Etcdserverpb
     put.key = sr_binary_from(key);
     put.blob = &source;
     Strongroom__Command command = SR_COMMAND(PUT, put, &put);
-    sr_check(sr_blob_resolve(leader->store, &command, "", &arena, &(enum sr_api_error){0}, NULL) ==
-             SR_OK);
+    sr_check(sr_blob_resolve(leader->store, &command, "", &arena, NULL) == SR_OK);
     member_propose_own(leader, &command);
 }
 

@@ -11,10 +11,10 @@
 #include "base/alloc.h"
 #include "base/json/reader.h"
 #include "proto/from_json.h"
-#include "proto/gateway.h"
 #include "proto/lease.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "proto/methods.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/to_json.h"
 #include "proto/watch.pb-c.h"
@@ -145,14 +145,11 @@ static void check_round_trip(const ProtobufCMessageDescriptor *type)
 
 static void all_api_messages_round_trip(void **state)
 {
-    size_t count = 0;
-    const struct sr_gateway_method *methods = sr_gateway_methods(&count);
     (void)state;
-    assert_true(count >= 92);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
         for (unsigned round = 0; round < ROUNDS; round++) {
-            check_round_trip(methods[i].request);
-            check_round_trip(methods[i].response);
+            check_round_trip(sr_methods[i].request);
+            check_round_trip(sr_methods[i].response);
         }
     }
 }

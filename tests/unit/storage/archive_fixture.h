@@ -6,6 +6,7 @@
 #ifndef SR_TESTS_STORAGE_ARCHIVE_FIXTURE_H
 #define SR_TESTS_STORAGE_ARCHIVE_FIXTURE_H
 
+#include "proto/rejection.h"
 #include "storage/backup/archive_format.h"
 #include "storage/backup/restore/staging.h"
 #include "storage/snapshot/incremental.h"
@@ -250,13 +251,13 @@ static inline struct sr_buf archive_dump(struct fixture *fixture, int64_t revisi
     request->range_end = no_end();
     request->revision = revision;
     range = sr_range_new(request);
-    *ret_error = SR_API_NONE;
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    rc = sr_range_step(range, view, 1000000, ret_error, &err);
+    rc = sr_range_step(range, view, 1000000, &err);
+    *ret_error = sr_rejection(rc, &err);
     if (rc == SR_OK) {
         sr_range_pack(range, &body);
     } else {
-        assert_int_equal(rc, SR_INVALID);
+        assert_int_equal(rc, SR_COMMAND_REJECTED);
     }
     sr_range_free(range);
     sr_view_close(view);

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "proto/batch.h"
 #include "proto/command.pb-c.h"
+#include "proto/rejection.h"
 #include "storage/state/state.h"
 
 #define COMMANDS_TERM   5
@@ -470,17 +471,16 @@ read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request,
              Etcdserverpb__RangeResponse **ret_response, int64_t *ret_revision)
 {
     struct sr_range *range = sr_range_new(request);
-    enum sr_api_error error = SR_API_NONE;
     struct sr_err err = {0};
     struct sr_buf body = {0};
     int rc = SR_AGAIN;
     while (rc == SR_AGAIN) {
         struct sr_view *view = NULL;
         fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-        rc = sr_range_step(range, view, keys_max, &error, &err);
+        rc = sr_range_step(range, view, keys_max, &err);
         sr_view_close(view);
     }
-    if (rc != SR_INVALID) {
+    if (rc != SR_COMMAND_REJECTED) {
         fixture_ok(rc, &err);
         sr_range_pack(range, &body);
         *ret_response = unpack_response(&body, &etcdserverpb__range_response__descriptor);
@@ -488,7 +488,7 @@ read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request,
     }
     sr_range_free(range);
     sr_buf_close(&body);
-    return error;
+    return sr_rejection(rc, &err);
 }
 
 /* Like read_batched, for a read-only transaction. */
@@ -497,17 +497,16 @@ read_txn_batched(struct fixture *fixture, const Etcdserverpb__TxnRequest *reques
                  Etcdserverpb__TxnResponse **ret_response, int64_t *ret_revision)
 {
     struct sr_txn_read *read = sr_txn_read_new(request);
-    enum sr_api_error error = SR_API_NONE;
     struct sr_err err = {0};
     struct sr_buf body = {0};
     int rc = SR_AGAIN;
     while (rc == SR_AGAIN) {
         struct sr_view *view = NULL;
         fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-        rc = sr_txn_read_step(read, view, work_max, &error, &err);
+        rc = sr_txn_read_step(read, view, work_max, &err);
         sr_view_close(view);
     }
-    if (rc != SR_INVALID) {
+    if (rc != SR_COMMAND_REJECTED) {
         fixture_ok(rc, &err);
         sr_txn_read_pack(read, &body);
         *ret_response = unpack_response(&body, &etcdserverpb__txn_response__descriptor);
@@ -515,7 +514,7 @@ read_txn_batched(struct fixture *fixture, const Etcdserverpb__TxnRequest *reques
     }
     sr_txn_read_free(read);
     sr_buf_close(&body);
-    return error;
+    return sr_rejection(rc, &err);
 }
 
 static inline Etcdserverpb__RangeResponse *read_range(struct fixture *fixture,

@@ -135,4 +135,18 @@ static inline Strongroom__Command *policy_finish_purge(uint64_t id)
     return command;
 }
 
+static inline Strongroom__Command *policy_revoke(const char *actor, uint64_t first, size_t count)
+{
+    Strongroom__Command *command =
+        policy_command(actor, STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE);
+    Strongroom__V1__Revocations *request = command->policy->revoke =
+        commands_alloc(sizeof(*request));
+    strongroom__v1__revocations__init(request);
+    request->ids = commands_alloc(count * sizeof(uint64_t));
+    for (; request->n_ids < count; request->n_ids++) {
+        request->ids[request->n_ids] = first + request->n_ids;
+    }
+    return command;
+}
+
 #endif

@@ -12,5 +12,5 @@ strongroom_test(metrics_page test_metrics_page.c admin_on_fakes m LABELS single-
 strongroom_test(admin_history test_admin_history.c admin_on_fakes m LABELS single-threaded)
 strongroom_test(admin_port test_admin_port.c admin_on_fakes PkgConfig::openssl)
 target_sources(test_admin_port PRIVATE
-    ${CMAKE_SOURCE_DIR}/client/cli/encryption/certificate.c ${CMAKE_SOURCE_DIR}/client/cli/encryption/public_key.c
-    ${CMAKE_SOURCE_DIR}/client/cli/util/newfile.c)
+    ${CMAKE_SOURCE_DIR}/cli/encryption/certificate.c ${CMAKE_SOURCE_DIR}/cli/encryption/public_key.c
+    ${CMAKE_SOURCE_DIR}/cli/util/newfile.c)

@@ -14,7 +14,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "client/cli/encryption/certificate.h"
+#include "cli/encryption/certificate.h"
 #include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"

@@ -8,6 +8,7 @@
 
 #include "tests/unit/storage/commands.h"
 
+#include <inttypes.h>
 #include <sys/stat.h>
 
 #include "node/backup/job.h"
@@ -214,7 +215,7 @@ static inline struct world *world_open(uint64_t every_ms)
     test_directory_create(world->dir);
     (void)snprintf(world->url, sizeof(world->url), "file://%s", world->dir);
     static char name[] = "far";
-    world->target = (struct sr_config_target){.name = name, .url = world->url};
+    world->target = (struct sr_config_target){.name = name, .settings.url = world->url};
     world->config = (struct sr_config_backup){.targets = &world->target,
                                               .targets_count = 1,
                                               .full_interval_ms = every_ms,
@@ -253,6 +254,22 @@ static inline void world_announce(struct world *world)
                                      sr_lineage_with(NULL, NULL), secret->signing_seed, NULL, 0,
                                      &err),
                &err);
+    sr_target_close(target);
+}
+
+/* Stores an empty object with the name of an announcement, as any writer of the target can. */
+static inline void world_forge_announcement(struct world *world, uint64_t number,
+                                            uint64_t cluster_id)
+{
+    struct sr_err err = {0};
+    struct sr_target *target = NULL;
+    char name[SR_TARGET_NAME_MAX];
+    (void)snprintf(name, sizeof(name),
+                   SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-%016" PRIx64
+                                          "-0000000000000000-%016" PRIx64,
+                   (uint64_t)FIXTURE_CLUSTER, number, cluster_id);
+    fixture_ok(sr_target_open(&(struct sr_target_config){.url = world->url}, &target, &err), &err);
+    fixture_ok(sr_target_put_bytes(target, name, "", 0, NULL, &err), &err);
     sr_target_close(target);
 }
 

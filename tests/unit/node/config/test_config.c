@@ -623,6 +623,7 @@ static void test_backup(void **state)
                                BACKUP "      region: eu-west-3\n"
                                       "      object_lock_mode: governance\n"
                                       "      object_lock_days: 30\n"
+                                      "  allowed_regions: [eu-west-3]\n"
                                       "  full_times: [\"00:10\", \"12:00\"]\n"
                                       "  restore_test: {enabled: off}\n"
                                       "  retention: {daily: 3}\n",
@@ -631,11 +632,13 @@ static void test_backup(void **state)
     const struct sr_config_backup *backup = config->backup;
     assert_int_equal(backup->targets_count, 1);
     assert_string_equal(backup->targets[0].name, "far");
-    assert_string_equal(backup->targets[0].region, "eu-west-3");
-    assert_int_equal(backup->targets[0].object_lock_mode, SR_TARGET_LOCK_GOVERNANCE);
+    assert_string_equal(backup->targets[0].settings.region, "eu-west-3");
+    assert_int_equal(backup->targets[0].settings.object_lock_mode, SR_TARGET_LOCK_GOVERNANCE);
     assert_int_equal(backup->targets[0].object_lock_days, 30);
-    assert_int_equal(backup->targets[0].upload_concurrency, 2);
-    assert_null(backup->targets[0].endpoint);
+    assert_int_equal(backup->targets[0].settings.upload_concurrency, 2);
+    assert_null(backup->targets[0].settings.endpoint);
+    assert_int_equal(backup->targets[0].settings.allowed_regions_count, 1);
+    assert_string_equal(backup->targets[0].settings.allowed_regions[0], "eu-west-3");
     assert_int_equal(backup->full_interval_ms, 0);
     assert_int_equal(sr_config_time_of_day(backup->full_times[1]), 12 * 3600);
     assert_int_equal(backup->incremental_interval_ms, 10000);
@@ -724,7 +727,7 @@ static void test_documented_backup(void **state)
     assert_int_equal(config->backup->targets_count, 2);
     assert_int_equal(config->backup->full_times_count, 5);
     assert_int_equal(config->backup->retention.incremental_days, 35);
-    assert_int_equal(config->backup->targets[0].max_attempts, 6);
+    assert_int_equal(config->backup->targets[0].settings.max_attempts, 6);
     struct sr_config *defaults = load_text(good);
     assert_memory_equal(&config->unstable, &defaults->unstable, sizeof(config->unstable));
     sr_config_free(defaults);

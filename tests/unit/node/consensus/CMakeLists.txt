@@ -13,6 +13,9 @@ strongroom_test(consensus_standbys test_standbys.c consensus_sim LABELS single-t
 strongroom_test(consensus_components test_components.c consensus_sim LABELS single-threaded)
 strongroom_test(consensus_writer test_writer.c sr_consensus raftlog_fixture)
 strongroom_test(consensus test_consensus.c sr_consensus sr_archive test_pki)
+strongroom_test(consensus_links test_links.c sr_consensus consensus_sim sr_archive LABELS single-threaded)
+target_link_options(test_consensus_links PRIVATE LINKER:--wrap=sr_store_membership,--wrap=sr_store_membership_epoch
+    LINKER:--wrap=sr_peers_set_members,--wrap=sr_peers_set_restored,--wrap=sr_peers_is_up)
 # The applier runs over a fake store, so that only its threads are tested.
 strongroom_test(consensus_applier test_applier.c sr_base sr_proto)
 target_sources(test_consensus_applier PRIVATE ${CMAKE_SOURCE_DIR}/node/consensus/applier.c

@@ -464,6 +464,32 @@ static void test_log_is_bounded_by_entries(void **state)
     finish();
 }
 
+/* libraft still counts the entries that this follower acknowledged before it lost them. */
+static void test_log_is_held_for_a_follower_that_lost_entries(void **state)
+{
+    (void)state;
+    begin(0);
+    size_t leader = sim_leader(&sim);
+    sim.watched = (leader + 1) % 3;
+    struct sim_node *follower = &sim.nodes[sim.watched];
+    write_some(leader, 10);
+    sim_disk_copy(&follower->copy, &follower->disk);
+    write_some(leader, 300);
+    sim_run(&sim, 2000, NULL);
+    sim_crash(&sim, sim.watched);
+    sim_disk_copy(&follower->disk, &follower->copy);
+    struct sr_err err;
+    assert_int_equal(sim_restart(&sim, sim.watched, &err), SR_OK);
+    assert_true(sim_run(&sim, 5000, is_notified_or_caught_up));
+    const struct sr_core_peer *peer = sr_core_peer(sim.nodes[leader].core, follower->id);
+    assert_int_not_equal(peer->lost, 0);
+    assert_int_not_equal(peer->retention.index, 0);
+    assert_true(sim_run(&sim, 60000, sim_converged));
+    sim_run(&sim, 1000, NULL);
+    assert_int_equal(peer->retention.index, 0);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,6 +509,7 @@ int main(void)
         cmocka_unit_test(test_log_is_kept_by_bytes),
         cmocka_unit_test(test_log_is_released_in_steps),
         cmocka_unit_test(test_metadata_waits_for_space),
+        cmocka_unit_test(test_log_is_held_for_a_follower_that_lost_entries),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -507,6 +507,23 @@ static void test_too_large_command_is_rejected(void **state)
     finish();
 }
 
+static void test_a_leader_with_a_full_store_prefers_a_voter_with_space(void **state)
+{
+    (void)state;
+    for (size_t offset = 1; offset <= 2; offset++) {
+        begin(3);
+        size_t leader = sim_leader(&sim);
+        size_t full = (leader + offset) % 3;
+        expect_acked(sim_propose(&sim, leader));
+        sr_core_state_full(sim.nodes[full].core, true);
+        sr_core_state_full(sim.nodes[leader].core, true);
+        sim.nodes[leader].backlog_entries = SR_APPLY_ENTRIES_MAX;
+        sim_run(&sim, 3000, NULL);
+        assert_int_equal(sim_leader(&sim), 3 - leader - full);
+        sim_close(&sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -536,6 +553,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_with_a_stuck_disk_steps_down),
         cmocka_unit_test(test_disks_that_all_hang_are_waited_for),
         cmocka_unit_test(test_too_large_command_is_rejected),
+        cmocka_unit_test(test_a_leader_with_a_full_store_prefers_a_voter_with_space),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

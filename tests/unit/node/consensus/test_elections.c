@@ -318,6 +318,35 @@ static void test_a_flapping_link_does_not_depose_the_leader(void **state)
     }
 }
 
+static uint64_t preempted_ns;
+
+/* The clock of a thread that loses the processor for 10 ms before each reading. */
+static uint64_t preempted_now(void *arg)
+{
+    (void)arg;
+    preempted_ns += 10000000;
+    return sim.now_ns + preempted_ns;
+}
+
+static void test_a_preempted_candidate_does_not_skip_its_pre_vote(void **state)
+{
+    (void)state;
+    /* The timer expires between another two readings of the clock in each round. */
+    for (unsigned round = 0; round < 6; round++) {
+        begin(0);
+        sim_isolate(&sim, candidate, true);
+        struct sr_core *core = sim.nodes[candidate].core;
+        uint64_t term = raft_current_term(&core->raft);
+        preempted_ns = round * UINT64_C(5000000);
+        core->env.now_ns = preempted_now;
+        for (int i = 0; i < 200; i++) {
+            sr_core_tick(core);
+        }
+        assert_int_equal(raft_current_term(&core->raft), term);
+        sim_close(&sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +360,7 @@ int main(void)
         cmocka_unit_test(test_a_candidate_without_a_quorum_does_not_block_the_failover),
         cmocka_unit_test(test_a_minority_that_loses_the_leader_does_not_depose_it),
         cmocka_unit_test(test_a_flapping_link_does_not_depose_the_leader),
+        cmocka_unit_test(test_a_preempted_candidate_does_not_skip_its_pre_vote),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

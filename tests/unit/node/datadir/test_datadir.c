@@ -14,8 +14,11 @@
 
 #include "base/alloc.h"
 #include "base/crc32.h"
+#include "base/file.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/destination.h"
 #include "tests/unit/environment.h"
+#include "tests/wrap.h"
 
 struct fixture {
     char dir[64];
@@ -176,9 +179,9 @@ static void a_newer_format_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     open_and_close(fixture, false);
-    write_in(fixture, "format", "strongroom data directory\nformat=3\nnew things\n");
+    write_in(fixture, "format", "strongroom data directory\nformat=4\nnew things\n");
     rejected(fixture, SR_FORMAT, "written by a newer version");
-    write_format(fixture, "strongroom data directory\nformat=2\ncompatible=9\nincompatible=4\n"
+    write_format(fixture, "strongroom data directory\nformat=3\ncompatible=9\nincompatible=4\n"
                           "cluster=4d\nmember=b\nincarnation=7\nremoved=0\nstarted=1\n");
     rejected(fixture, SR_FORMAT, "features 0x4");
     write_in(fixture, "format", "something else\n");
@@ -323,6 +326,62 @@ static void the_master_key_must_be_valid_and_private(void **state)
     rejected(fixture, SR_NOT_FOUND, "encryption.master_key.file");
 }
 
+/* ---- Mount points ---- */
+
+static const struct fixture *moving; /* its entries are being moved; NULL: none */
+static unsigned moved_count;
+
+/* Checks what a node would find after a crash between two renames. */
+WRAP(int, rename, (const char *from, const char *to))
+{
+    if (moving != NULL && moved_count++ > 0) {
+        struct sr_datadir dir;
+        struct sr_err err = {0};
+        const struct fixture *fixture = SR_TAKE(moving); /* a failure must not affect later tests */
+        assert_int_equal(sr_datadir_check(&fixture->config, &dir, &err), SR_CORRUPT);
+        moving = fixture;
+    }
+    return __real_rename(from, to);
+}
+
+/* Creates a data directory, and returns it as a mount point. */
+static struct sr_destination create_mount(struct fixture *fixture)
+{
+    struct sr_destination dest;
+    open_and_close(fixture, true);
+    write_in(fixture, "clock", "x");
+    assert_int_equal(
+        sr_destination_resolve(fixture->data_dir, NULL, SR_DESTINATION_RESTORING, &dest, NULL),
+        SR_OK);
+    dest.is_mount = true;
+    moved_count = 0;
+    return dest;
+}
+
+static void no_node_starts_on_a_partly_filled_mount_point(void **state)
+{
+    struct sr_destination dest = create_mount(*state);
+    assert_int_equal(rename(dest.path, dest.work), 0);
+    assert_int_equal(mkdir(dest.path, 0700), 0);
+    moving = *state;
+    assert_int_equal(sr_destination_install(&dest, dest.work, NULL), SR_OK);
+    moving = NULL;
+    assert_true(moved_count > 3);
+    assert_true(sr_file_exists(dest.path, "clock"));
+    open_and_close(*state, false);
+}
+
+static void no_node_starts_on_a_partly_emptied_mount_point(void **state)
+{
+    struct sr_destination dest = create_mount(*state);
+    char aside[PATH_MAX];
+    moving = *state;
+    assert_int_equal(sr_destination_move_aside(&dest, aside, NULL), SR_OK);
+    moving = NULL;
+    assert_true(moved_count > 3);
+    assert_int_equal(sr_destination_check(&dest, NULL), SR_OK);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -340,6 +399,8 @@ int main(void)
         TEST(an_emptied_directory_is_not_initialized_again),
         TEST(a_bootstrap_keeps_its_incarnation_and_detects_corruption),
         TEST(the_master_key_must_be_valid_and_private),
+        TEST(no_node_starts_on_a_partly_filled_mount_point),
+        TEST(no_node_starts_on_a_partly_emptied_mount_point),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,1 +1,2 @@
 strongroom_test(failover_plan test_plan.c sr_failover LABELS single-threaded)
+strongroom_test(failover_target_reader test_target_reader.c sr_failover sr_backup_jobs)

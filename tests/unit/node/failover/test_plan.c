@@ -279,6 +279,32 @@ static void only_a_member_that_loses_nothing_follows(void **state)
     }
 }
 
+/* Members 2, 3, 5, and 6 may have witnessed entry 9. */
+static void a_minority_of_a_region_is_rejected_if_another_region_is_ahead(void **state)
+{
+    struct fixture fixture;
+    struct sr_position behind = {2, 8, 2, 8, 2};
+    struct sr_position ahead = {2, 9, 2, 9, 2};
+    (void)state;
+    init(&fixture);
+    fixture.membership.n_members = MEMBERS;
+    fixture.members[4].region = fixture.members[5].region = (char[]){"north"};
+    respond(&fixture, 4, behind);
+    respond(&fixture, 5, ahead);
+    respond(&fixture, 6, ahead);
+    assert_rejected(&fixture, "may lack a witnessed change");
+    assert_string_equal(plan(&fixture).referent, "north");
+
+    fixture.run.region = "north";
+    assert_int_equal(source_of(&fixture), 5);
+    fixture.run.region = "west";
+    fixture.run.allows_minority = true;
+    assert_int_equal(source_of(&fixture), 4);
+    fixture.run.allows_minority = false;
+    respond(&fixture, 3, behind); /* so entry 9 was not witnessed */
+    assert_int_equal(source_of(&fixture), 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +316,7 @@ int main(void)
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
         cmocka_unit_test(another_run_finishes_the_same_decision_and_only_all_can_cancel_it),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
+        cmocka_unit_test(a_minority_of_a_region_is_rejected_if_another_region_is_ahead),
     };
     sr_arena_init(&arena, SIZE_MAX / 2);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

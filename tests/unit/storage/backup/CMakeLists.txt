@@ -13,6 +13,7 @@ strongroom_test(heartbeat takeover/test_heartbeat.c sr_backup_jobs)
 strongroom_test(manifest test_manifest.c sr_archive LABELS single-threaded)
 target_compile_definitions(test_manifest PRIVATE
     CORPUS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus/manifest")
+strongroom_test(subject_keys_get test_subject_keys.c sr_restore LABELS single-threaded)
 strongroom_test(archive test_archive.c sr_archive LABELS bulky)
 strongroom_test(restore_staging restore/test_staging.c sr_archive LABELS single-threaded)
 strongroom_test(archive_memory test_archive_memory.c sr_archive LABELS bulky unsanitized)

@@ -885,18 +885,19 @@ static void retired_keys_form_a_signed_chain(void **state)
         struct sr_manifest *manifest = sign_with(&rotations, signer);
         assert_int_equal(manifest->body->n_retired_keys, signer);
         for (size_t key = 0; key < KEYS; key++) {
-            assert_int_equal(sr_signers_include(manifest, rotations.secrets[key]->public_key),
-                             key < signer);
+            assert_int_equal(
+                sr_signers_include(sr_signers_of(manifest), rotations.secrets[key]->public_key),
+                key < signer);
         }
-        assert_false(sr_signers_include(manifest, world.other_secret->public_key));
+        assert_false(sr_signers_include(sr_signers_of(manifest), world.other_secret->public_key));
         sr_manifest_free(manifest);
     }
     /* An invalid signature breaks the chain: keys before that link are not included. */
     rotations.signatures[1][5] ^= 1;
     struct sr_manifest *manifest = sign_with(&rotations, 3);
-    assert_true(sr_signers_include(manifest, rotations.secrets[2]->public_key));
-    assert_false(sr_signers_include(manifest, rotations.secrets[1]->public_key));
-    assert_false(sr_signers_include(manifest, rotations.secrets[0]->public_key));
+    assert_true(sr_signers_include(sr_signers_of(manifest), rotations.secrets[2]->public_key));
+    assert_false(sr_signers_include(sr_signers_of(manifest), rotations.secrets[1]->public_key));
+    assert_false(sr_signers_include(sr_signers_of(manifest), rotations.secrets[0]->public_key));
     sr_manifest_free(manifest);
     for (size_t i = 0; i < KEYS; i++) {
         sr_backup_secret_free(rotations.secrets[i]);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Tests the name cipher: that encrypted names compare like their plaintexts, including edge cases,
- * and that the native AES implementation matches OpenSSL's.
+ * and that the ciphertext is that of OpenSSL's AES-256-CBC.
  */
 #include "tests/unit/cmocka.h"
 
+#include <openssl/evp.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/buf.h"
-#include "storage/encryption/name_cipher_impl.h"
+#include "storage/encryption/name_cipher.h"
 
 #define NAMES_MAX 2000
 
@@ -27,8 +28,7 @@ static const uint8_t key[SR_KEY_BYTES + 1] = "thirty-two bytes make an AES key";
 static const uint8_t iv[SR_NAME_BLOCK_BYTES + 1] = "sixteen an iv...";
 static struct name *names;
 static size_t name_count;
-static struct sr_name_cipher *ciphers[2]; /* OpenSSL, and native AES if supported */
-static size_t cipher_count;
+static struct sr_name_cipher *cipher;
 static uint64_t seed = 88172645463325252U;
 
 static uint64_t random_u64(void)
@@ -47,8 +47,7 @@ static void add_name(const void *bytes, size_t size)
     struct name *name = &names[name_count++];
     name->size = size;
     memcpy(name->bytes, bytes, size);
-    name->encrypted_name_size =
-        sr_name_encrypt(ciphers[0], name->bytes, size, name->encrypted_name);
+    name->encrypted_name_size = sr_name_encrypt(cipher, name->bytes, size, name->encrypted_name);
     assert_int_equal(name->encrypted_name_size, size == 0 ? 16 : (size + 14) / 15 * 16);
 }
 
@@ -92,12 +91,7 @@ static void add_edge_case_names(void)
 static int set_up(void **state)
 {
     (void)state;
-    ciphers[cipher_count++] = sr_name_cipher_from_key(key, iv, false);
-    if (sr_name_cipher_native_supported()) {
-        ciphers[cipher_count++] = sr_name_cipher_from_key(key, iv, true);
-    } else {
-        print_message("this processor has no AES instructions: only OpenSSL's path is tested\n");
-    }
+    cipher = sr_name_cipher_from_key(key, iv);
     names = sr_calloc(NAMES_MAX, sizeof(*names));
     add_edge_case_names();
     return 0;
@@ -106,15 +100,13 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < cipher_count; i++) {
-        sr_name_cipher_free(ciphers[i]);
-    }
+    sr_name_cipher_free(cipher);
     sr_free(names);
     return 0;
 }
 
 /* Decrypts a name that has no links. */
-static int decode(const struct sr_name_cipher *cipher, const uint8_t *encrypted_name, size_t size,
+static int decode(const uint8_t *encrypted_name, size_t size,
                   uint8_t ret_name[SR_SHORT_NAME_BYTES_MAX], size_t *ret_size, struct sr_err *err)
 {
     struct sr_buf name = {0};
@@ -137,49 +129,58 @@ static void a_long_name_needs_exactly_its_links(void **state)
         bytes[i] = (uint8_t)random_u64();
     }
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        const struct sr_name_cipher *other = ciphers[cipher_count - 1];
         struct sr_bytes name = {bytes, sizes[i]};
         uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX];
         struct sr_buf buf = {0};
         struct sr_buf back = {0};
-        struct sr_bytes encrypted = {last, sr_name_encrypt_links(ciphers[0], name, &buf, last)};
+        struct sr_bytes encrypted = {last, sr_name_encrypt_links(cipher, name, &buf, last)};
         struct sr_bytes links = {buf.data, buf.size};
         assert_int_equal(links.size / SR_LINK_BYTES, (sizes[i] - 466) / 435 + 1);
-        assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_OK);
+        assert_int_equal(sr_name_decrypt(cipher, links, encrypted, &back, NULL), SR_OK);
         assert_true(sr_bytes_equal((struct sr_bytes){back.data, back.size}, name));
         for (size_t at = 0; at < links.size; at += 1 + links.size / 200) {
             buf.data[at] ^= 1;
-            assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_CORRUPT);
+            assert_int_equal(sr_name_decrypt(cipher, links, encrypted, &back, NULL), SR_CORRUPT);
             buf.data[at] ^= 1;
         }
         links.size -= SR_LINK_BYTES;
-        assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_CORRUPT);
+        assert_int_equal(sr_name_decrypt(cipher, links, encrypted, &back, NULL), SR_CORRUPT);
         links.data += SR_LINK_BYTES;
-        assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_CORRUPT);
+        assert_int_equal(sr_name_decrypt(cipher, links, encrypted, &back, NULL), SR_CORRUPT);
         sr_buf_close(&buf);
         sr_buf_close(&back);
     }
 }
 
-static void native_aes_matches_openssl(void **state)
+/* Encrypts @name as name_cipher.h specifies, with OpenSSL's CBC mode. @ret is zeroed. */
+static void encrypt_with_openssl(const struct name *name, uint8_t *ret)
+{
+    for (size_t at = 0; at < name->encrypted_name_size; at += 16) {
+        size_t done = at / 16 * 15;
+        size_t left = name->size - done;
+        memcpy(ret + at, name->bytes + done, left > 15 ? 15 : left);
+        ret[at + 15] = left > 15 ? 16 : (uint8_t)left;
+    }
+    int size = 0;
+    EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
+    assert_true(EVP_EncryptInit_ex2(context, EVP_aes_256_cbc(), key, iv, NULL));
+    assert_true(EVP_EncryptUpdate(context, ret, &size, ret, (int)name->encrypted_name_size));
+    assert_int_equal(size, name->encrypted_name_size);
+    EVP_CIPHER_CTX_free(context);
+}
+
+static void the_chaining_matches_openssl(void **state)
 {
     (void)state;
     for (size_t i = 0; i < name_count; i++) {
-        for (size_t c = 0; c < cipher_count; c++) {
-            uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
-            uint8_t back[SR_SHORT_NAME_BYTES_MAX];
-            size_t size = 0;
-            assert_int_equal(
-                sr_name_encrypt(ciphers[c], names[i].bytes, names[i].size, encrypted_name),
-                names[i].encrypted_name_size);
-            assert_memory_equal(encrypted_name, names[i].encrypted_name,
-                                names[i].encrypted_name_size);
-            assert_int_equal(
-                decode(ciphers[c], encrypted_name, names[i].encrypted_name_size, back, &size, NULL),
-                0);
-            assert_int_equal(size, names[i].size);
-            assert_memory_equal(back, names[i].bytes, size);
-        }
+        uint8_t expected[SR_ENCRYPTED_NAME_BYTES_MAX] = {0};
+        uint8_t back[SR_SHORT_NAME_BYTES_MAX];
+        size_t size = 0;
+        encrypt_with_openssl(&names[i], expected);
+        assert_memory_equal(names[i].encrypted_name, expected, names[i].encrypted_name_size);
+        assert_int_equal(decode(expected, names[i].encrypted_name_size, back, &size, NULL), SR_OK);
+        assert_int_equal(size, names[i].size);
+        assert_memory_equal(back, names[i].bytes, size);
     }
 }
 
@@ -199,12 +200,10 @@ static void the_cipher_is_aes(void **state)
     for (size_t i = 0; i < sizeof(aes_iv); i++) {
         aes_iv[i] = (uint8_t)(i * 0x11); /* the empty name is a block of zeros */
     }
-    for (size_t c = 0; c < cipher_count; c++) {
-        struct sr_name_cipher *cipher = sr_name_cipher_from_key(aes_key, aes_iv, c == 1);
-        assert_int_equal(sr_name_encrypt(cipher, (const uint8_t *)"", 0, encrypted_name), 16);
-        assert_memory_equal(encrypted_name, expected, 16);
-        sr_name_cipher_free(cipher);
-    }
+    struct sr_name_cipher *aes = sr_name_cipher_from_key(aes_key, aes_iv);
+    assert_int_equal(sr_name_encrypt(aes, (const uint8_t *)"", 0, encrypted_name), 16);
+    assert_memory_equal(encrypted_name, expected, 16);
+    sr_name_cipher_free(aes);
 }
 
 static int sign(int value)
@@ -222,12 +221,9 @@ static void names_order_as_memcmp(void **state)
             struct name *b = &names[k];
             int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                             (struct sr_bytes){b->bytes, b->size});
-            for (size_t c = 0; c < cipher_count; c++) {
-                int order =
-                    sr_name_compare(ciphers[c], a->encrypted_name, a->encrypted_name_size + 8,
-                                    b->encrypted_name, b->encrypted_name_size + 8);
-                wrong += sign(order) != sign(expected);
-            }
+            int order = sr_name_compare(cipher, a->encrypted_name, a->encrypted_name_size + 8,
+                                        b->encrypted_name, b->encrypted_name_size + 8);
+            wrong += sign(order) != sign(expected);
         }
     }
     assert_int_equal(wrong, 0);
@@ -246,10 +242,7 @@ static void equal_names_order_by_suffix(void **state)
         uint64_t y = random_u64() % 2 == 0 ? x : random_u64();
         sr_put_u64(a + size - 8, x);
         sr_put_u64(b + size - 8, y);
-        for (size_t c = 0; c < cipher_count; c++) {
-            assert_int_equal(sign(sr_name_compare(ciphers[c], a, size, b, size)),
-                             (x > y) - (x < y));
-        }
+        assert_int_equal(sign(sr_name_compare(cipher, a, size, b, size)), (x > y) - (x < y));
     }
 }
 
@@ -269,10 +262,7 @@ static void arbitrary_bytes_are_totally_ordered(void **state)
     }
     for (size_t i = 0; i < COUNT; i++) {
         for (size_t k = 0; k < COUNT; k++) {
-            order[i][k] = sign(
-                sr_name_compare(ciphers[cipher_count - 1], bytes[i], sizes[i], bytes[k], sizes[k]));
-            assert_int_equal(order[i][k], sign(sr_name_compare(ciphers[0], bytes[i], sizes[i],
-                                                               bytes[k], sizes[k])));
+            order[i][k] = sign(sr_name_compare(cipher, bytes[i], sizes[i], bytes[k], sizes[k]));
         }
     }
     for (size_t i = 0; i < COUNT; i++) {
@@ -296,28 +286,26 @@ static void invalid_ciphertext_is_rejected(void **state)
         size_t encrypted_name_size = names[i].encrypted_name_size;
         memcpy(encrypted_name, names[i].encrypted_name, encrypted_name_size);
         encrypted_name[encrypted_name_size - 1] ^= 1; /* scrambles the last block */
-        int status = decode(ciphers[0], encrypted_name, encrypted_name_size, out, &size, &err);
+        int status = decode(encrypted_name, encrypted_name_size, out, &size, &err);
         if (status == SR_OK) { /* then it must be the unique encoding of another name */
             uint8_t again[SR_ENCRYPTED_NAME_BYTES_MAX];
-            assert_int_equal(sr_name_encrypt(ciphers[0], out, size, again), encrypted_name_size);
+            assert_int_equal(sr_name_encrypt(cipher, out, size, again), encrypted_name_size);
             assert_memory_equal(again, encrypted_name, encrypted_name_size);
         } else {
             assert_int_equal(status, SR_CORRUPT);
         }
         if (encrypted_name_size >
             16) { /* truncated at a block boundary: the last block is not marked as final */
-            assert_int_equal(decode(ciphers[0], names[i].encrypted_name, encrypted_name_size - 16,
-                                    out, &size, &err),
-                             SR_CORRUPT);
+            assert_int_equal(
+                decode(names[i].encrypted_name, encrypted_name_size - 16, out, &size, &err),
+                SR_CORRUPT);
         }
-        assert_int_equal(
-            decode(ciphers[0], names[i].encrypted_name, encrypted_name_size - 1, out, &size, &err),
-            SR_CORRUPT);
+        assert_int_equal(decode(names[i].encrypted_name, encrypted_name_size - 1, out, &size, &err),
+                         SR_CORRUPT);
     }
     memset(encrypted_name, 0, sizeof(encrypted_name));
-    assert_int_equal(decode(ciphers[0], encrypted_name, 0, out, &size, &err), SR_CORRUPT);
-    assert_int_equal(decode(ciphers[0], encrypted_name, sizeof(encrypted_name), out, &size, &err),
-                     SR_CORRUPT);
+    assert_int_equal(decode(encrypted_name, 0, out, &size, &err), SR_CORRUPT);
+    assert_int_equal(decode(encrypted_name, sizeof(encrypted_name), out, &size, &err), SR_CORRUPT);
 }
 
 static void *compare_in_a_thread(void *arg)
@@ -328,11 +316,9 @@ static void *compare_in_a_thread(void *arg)
         const struct name *b = &names[i + 1];
         int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                         (struct sr_bytes){b->bytes, b->size});
-        for (size_t c = 0; c < cipher_count; c++) {
-            *wrong += sign(sr_name_compare(ciphers[c], a->encrypted_name,
-                                           a->encrypted_name_size + 8, b->encrypted_name,
-                                           b->encrypted_name_size + 8)) != sign(expected);
-        }
+        *wrong +=
+            sign(sr_name_compare(cipher, a->encrypted_name, a->encrypted_name_size + 8,
+                                 b->encrypted_name, b->encrypted_name_size + 8)) != sign(expected);
     }
     return NULL;
 }
@@ -356,7 +342,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cipher_is_aes),
         cmocka_unit_test(a_long_name_needs_exactly_its_links),
-        cmocka_unit_test(native_aes_matches_openssl),
+        cmocka_unit_test(the_chaining_matches_openssl),
         cmocka_unit_test(names_order_as_memcmp),
         cmocka_unit_test(equal_names_order_by_suffix),
         cmocka_unit_test(arbitrary_bytes_are_totally_ordered),

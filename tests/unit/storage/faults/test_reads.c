@@ -24,9 +24,8 @@ struct read {
 static int run_range(const Etcdserverpb__RangeRequest *request, struct sr_view *view,
                      struct sr_buf *out, struct sr_err *err)
 {
-    enum sr_api_error error = SR_API_NONE;
     struct sr_range *range = sr_range_new(request);
-    int status = sr_range_step(range, view, WORK_MAX, &error, err);
+    int status = sr_range_step(range, view, WORK_MAX, err);
     if (status == SR_OK) {
         sr_range_pack(range, out);
     }
@@ -57,10 +56,9 @@ static int read_count(struct sr_view *view, struct sr_buf *out, struct sr_err *e
 
 static int read_txn(struct sr_view *view, struct sr_buf *out, struct sr_err *err)
 {
-    enum sr_api_error error = SR_API_NONE;
     Etcdserverpb__TxnRequest *request = when(txn_request(), compare_value("p/4/", 0, "v"));
     struct sr_txn_read *read = sr_txn_read_new(then(request, op_range(range_request("large", ""))));
-    int status = sr_txn_read_step(read, view, WORK_MAX, &error, err);
+    int status = sr_txn_read_step(read, view, WORK_MAX, err);
     if (status == SR_OK) {
         sr_txn_read_pack(read, out);
     }
@@ -84,12 +82,11 @@ static int read_events(struct sr_view *view, struct sr_buf *out, struct sr_err *
 
 static int read_history(struct sr_view *view, struct sr_buf *out, struct sr_err *err)
 {
-    enum sr_api_error error = SR_API_NONE;
     Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     request.key = data_of("l");
     request.range_end = data_of("m");
     request.with_values = true;
-    return sr_versions_list(&request, view, true, out, &error, err);
+    return sr_versions_list(&request, view, true, out, err);
 }
 
 static int read_revision_at(struct sr_view *view, struct sr_buf *out, struct sr_err *err)

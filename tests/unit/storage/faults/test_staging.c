@@ -3,7 +3,7 @@
  * Tests the staging of a Raft snapshot and of a restore with each disk access failing in turn. No
  * failure may result in a state that is reported as complete and differs from its source.
  */
-#include "storage/state/erasure/erasure.h"
+#include "storage/state/subject/erasure.h"
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/faults/script.h"
 

@@ -2,6 +2,7 @@ strongroom_test(store_model test_store_model.c sr_archive LABELS single-threaded
 strongroom_test(memtable memtable/test_memtable.c sr_archive)
 strongroom_test(store test_store.c sr_archive)
 strongroom_test(compaction test_compaction.c sr_archive LABELS single-threaded)
+target_link_options(test_compaction PRIVATE LINKER:--wrap=pthread_mutex_lock)
 strongroom_test(store_corruption test_store_corruption.c sr_archive LABELS single-threaded)
 strongroom_test(store_pages test_store_pages.c sr_archive LABELS single-threaded)
 strongroom_test(store_space test_store_space.c sr_archive LABELS single-threaded)

@@ -5,6 +5,8 @@
 #include "tests/unit/storage/store_fixture.h"
 
 #include "storage/mvcc/scrub.h"
+#include "tests/unit/clock.h"
+#include "tests/wrap.h"
 
 static struct fixture fixture;
 
@@ -142,6 +144,27 @@ static void a_large_memtable_is_frozen_early_only_during_a_compaction(void **sta
     assert_false(sr_store_is_full(fixture.store));
 }
 
+static bool renews_before_lock;
+
+/* Lets a backup renew its request just before the caller gets the store's mutex. */
+WRAP(int, pthread_mutex_lock, (pthread_mutex_t * mutex))
+{
+    if (renews_before_lock && mutex == &fixture.store->mutex) {
+        renews_before_lock = false;
+        test_clock_advance(1);
+        sr_store_keep_after(fixture.store, 4);
+    }
+    return __real_pthread_mutex_lock(mutex);
+}
+
+static void a_request_that_was_just_renewed_has_not_expired(void **state)
+{
+    (void)state;
+    write_history();
+    renews_before_lock = true;
+    assert_int_equal(sr_pin_limit(fixture.store, 8), 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +175,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_large_memtable_is_frozen_early_only_during_a_compaction,
                                         set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_request_that_was_just_renewed_has_not_expired, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

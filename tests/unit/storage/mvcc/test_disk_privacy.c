@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests what the ciphertext on disk reveals (size classes and nonces), and which implementation
- * encrypts names.
+ * Tests what the ciphertext on disk reveals: size classes and nonces.
  */
 #include "tests/unit/storage/store_fixture.h"
 
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#include "storage/encryption/name_cipher_impl.h"
 #include "storage/encryption/padding.h"
 #include "storage/mvcc/lmdb/record.h"
 #include "storage/raftlog/internal.h"
@@ -135,23 +133,6 @@ static void two_copies_of_a_process_use_different_nonces(void **state)
     assert_int_equal(munmap(copies, 2 * sizeof(*copies)), 0);
 }
 
-static void the_name_cipher_can_be_limited_to_openssl(void **state)
-{
-    (void)state;
-    struct sr_version version;
-    fixture_change(&fixture, 0, sr_bytes_of("key"), &(struct sr_bytes){zeros, 1});
-    fixture_publish(&fixture);
-    fixture_flush(&fixture);
-    fixture_index(&fixture);
-    assert_int_equal(fixture.store->lmdb.codec->native, sr_name_cipher_native_supported());
-    sr_name_cipher_use_only_openssl();
-    fixture_reopen(&fixture);
-    assert_false(fixture.store->lmdb.codec->native);
-    fixture_ok(
-        sr_view_get(sr_writer_view(fixture.store), sr_bytes_of("key"), INT64_MAX, &version, &err),
-        &err);
-}
-
 #define TEST(function) cmocka_unit_test_setup_teardown(function, set_up, tear_down)
 
 int main(void)
@@ -161,7 +142,6 @@ int main(void)
         TEST(short_values_have_one_size_in_the_database),
         cmocka_unit_test(short_entries_have_one_size_in_the_log),
         TEST(two_copies_of_a_process_use_different_nonces),
-        TEST(the_name_cipher_can_be_limited_to_openssl),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

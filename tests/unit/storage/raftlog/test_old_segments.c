@@ -64,20 +64,6 @@ static void work_at_random(void)
     assert_int_equal(sr_raftlog_sync(raftlog, &err), SR_OK);
 }
 
-/* The log may start before the first index that it reported. Finds those entries so that they are
- * checked too. */
-static void find_beginning(void)
-{
-    struct sr_buf scratch = {0};
-    struct sr_raftlog_entry entry;
-    assert_true(found.first_index <= model.first);
-    for (uint64_t i = found.first_index;
-         sr_raftlog_read(raftlog, i, &scratch, &entry, &err) == SR_OK; i--) {
-        found.first_index = i;
-    }
-    sr_buf_close(&scratch);
-}
-
 static void entries_that_were_replaced_do_not_come_back(void **state)
 {
     char why[128] = "";
@@ -92,7 +78,7 @@ static void entries_that_were_replaced_do_not_come_back(void **state)
         if (round % 4 == 0) {
             assert_int_equal(scrub(), SR_NOT_FOUND);
         }
-        find_beginning();
+        assert_true(found.first_index <= model.first);
         if (!fx_matches(raftlog, &found, &model, why)) {
             fail_msg("round %u: %s", round, why);
         }
@@ -127,11 +113,36 @@ static void corruption_is_detected_on_read_and_by_the_scrub(void **state)
     sr_buf_close(&scratch);
 }
 
+/* An erasure relies on both results to conclude that an entry is no longer on disk. */
+static void unread_segments_change_neither_the_first_index_nor_a_cut(void **state)
+{
+    static uint64_t cuts[FX_ENTRIES_MAX];
+    (void)state;
+    for (unsigned round = 1; round <= 50; round++) {
+        fx_seed(round);
+        start_empty();
+        for (int i = 0; i < 60; i++) {
+            work_at_random();
+        }
+        assert_int_equal(reopen(0), SR_OK);
+        uint64_t first_index = found.first_index;
+        for (uint64_t i = 1; i <= model.last; i++) {
+            cuts[i] = sr_raftlog_cut(raftlog, i);
+        }
+        assert_int_equal(reopen(1), SR_OK);
+        assert_int_equal(found.first_index, first_index);
+        for (uint64_t i = 1; i <= model.last; i++) {
+            assert_int_equal(sr_raftlog_cut(raftlog, i), cuts[i]);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_that_were_replaced_do_not_come_back),
         cmocka_unit_test(corruption_is_detected_on_read_and_by_the_scrub),
+        cmocka_unit_test(unread_segments_change_neither_the_first_index_nor_a_cut),
     };
     return cmocka_run_group_tests(tests, fx_set_up, fx_tear_down);
 }

@@ -3,6 +3,7 @@
  * Tests Raft snapshots: the receiver ends up with the same state, every node produces the same
  * stream, invalid chunks are rejected, and an interrupted transfer resumes.
  */
+#include "proto/rejection.h"
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/snapshot/writer_impl.h"
@@ -138,12 +139,12 @@ static struct sr_buf dump(struct fixture *fixture, int64_t revision, enum sr_api
     request->revision = revision;
     struct sr_range *range = sr_range_new(request);
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    int rc = sr_range_step(range, view, 1000000, ret_error, &err);
+    int rc = sr_range_step(range, view, 1000000, &err);
+    *ret_error = sr_rejection(rc, &err);
     if (rc == SR_OK) {
-        *ret_error = SR_API_NONE;
         sr_range_pack(range, &body);
     } else {
-        assert_int_equal(rc, SR_INVALID);
+        assert_int_equal(rc, SR_COMMAND_REJECTED);
     }
     sr_range_free(range);
     sr_view_close(view);

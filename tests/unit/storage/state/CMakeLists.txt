@@ -27,6 +27,7 @@ strongroom_test(state_backups backup/test_backups.c sr_archive LABELS single-thr
 strongroom_test(used_targets backup/test_used_targets.c sr_archive LABELS single-threaded)
 strongroom_test(key_ranges auth/test_key_ranges.c sr_archive LABELS single-threaded)
 strongroom_test(state_users auth/test_users.c sr_archive LABELS single-threaded)
+strongroom_test(reconcile auth/test_reconcile.c sr_archive LABELS single-threaded)
 strongroom_test(state_policy policy/test_policy.c sr_archive LABELS single-threaded)
 strongroom_test(state_identities policy/test_identities.c sr_archive LABELS single-threaded)
 strongroom_test(control_install control/test_install.c sr_archive)

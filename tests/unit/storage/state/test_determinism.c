@@ -74,12 +74,11 @@ static struct sr_buf dump(struct fixture *fixture)
     struct sr_buf body = {0};
     struct sr_view *view = NULL;
     struct sr_err err = {0};
-    enum sr_api_error error = SR_API_NONE;
     Etcdserverpb__RangeRequest *request = range_request("a", "");
     request->range_end = no_end();
     struct sr_range *range = sr_range_new(request);
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    fixture_ok(sr_range_step(range, view, 1000000, &error, &err), &err);
+    fixture_ok(sr_range_step(range, view, 1000000, &err), &err);
     sr_range_pack(range, &body);
     sr_range_free(range);
     sr_view_close(view);

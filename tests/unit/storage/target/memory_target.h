@@ -275,7 +275,7 @@ static inline int memory_clean(struct sr_target *target, const char *prefix, uin
 /* Opens a target on @bucket. Close it with sr_target_close. */
 static inline struct sr_target *memory_target(struct memory_bucket *bucket)
 {
-    static const struct sr_target_kind kind = {
+    static const struct sr_target_operations operations = {
         .close = memory_close,
         .wake = memory_wake,
         .probe = memory_reach,
@@ -290,7 +290,7 @@ static inline struct sr_target *memory_target(struct memory_bucket *bucket)
         .clean = memory_clean,
     };
     struct memory_target *target = sr_zalloc(sizeof(*target));
-    target->base.kind = &kind;
+    target->base.operations = &operations;
     target->bucket = bucket;
     (void)snprintf(target->base.title, sizeof(target->base.title), "memory://");
     return &target->base;

@@ -127,7 +127,7 @@ static int fake_list(struct sr_target *target, const char *prefix, sr_target_eac
     return status == SR_OK ? hang() : status;
 }
 
-static const struct sr_target_kind kind = {
+static const struct sr_target_operations operations = {
     .close = fake_close,
     .wake = fake_wake,
     .probe = fake_probe,
@@ -143,7 +143,7 @@ static const struct sr_target_kind kind = {
 static struct sr_target *open_fake(void)
 {
     struct sr_target *inner = sr_zalloc(sizeof(*inner));
-    inner->kind = &kind;
+    inner->operations = &operations;
     atomic_fetch_add(&fake.open, 1);
     return sr_target_detach(inner, TIMEOUT_MS);
 }

@@ -17,6 +17,7 @@
 #include "proto/strongroom.pb-c.h"
 #include "proto/watch.pb-c.h"
 #include "storage/state/auth/users.h"
+#include "tests/wrap.h"
 
 #define AUTH "/etcdserverpb.Auth/"
 
@@ -282,6 +283,30 @@ static void tokens_expire(void **state)
     world->policy.auth.token_max_age_ms = 20;
     test_clock_advance(50);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
+}
+
+/* The time that passes between the authorization of a call and its proposal. */
+static uint64_t proposal_delay_ms;
+
+WRAP(bool, api_audit_has_space, (struct sr_api * api, const struct sr_call *call))
+{
+    if (proposal_delay_ms > 0) {
+        test_clock_advance(proposal_delay_ms);
+        proposal_delay_ms = 0;
+    }
+    return __real_api_audit_has_space(api, call);
+}
+
+static void a_token_that_expires_during_a_write_is_reported_as_invalid(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    world->policy.auth.token_max_age_ms = 60000;
+    proposal_delay_ms = 60001;
+    expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
+    assert_int_equal(proposal_delay_ms, 0);
 }
 
 static uint64_t used_ms(struct world *world)
@@ -1181,6 +1206,7 @@ int main(void)
         TEST(another_member_cannot_forge_a_password_check),
         TEST(bcrypt_hashes_are_accepted_and_checked),
         TEST(tokens_expire),
+        TEST(a_token_that_expires_during_a_write_is_reported_as_invalid),
         TEST(token_uses_are_replicated),
         TEST(guessing_locks_a_user_out),
         TEST(a_write_that_follows_auth_enable_in_the_log_is_identified),

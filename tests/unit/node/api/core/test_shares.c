@@ -5,8 +5,10 @@
  */
 #include "tests/unit/node/api/harness.h"
 
+#include "node/api/core/shares.h"
 #include "node/config/config.h"
 #include "proto/budgets.h"
+#include "proto/command.h"
 #include "proto/lease.pb-c.h"
 #include "proto/watch.pb-c.h"
 #include "storage/encryption/aead.h"
@@ -278,6 +280,38 @@ static void even_the_only_identity_stays_within_the_memory(void **state)
     assert_int_equal(quotas[SR_RESOURCE_DATABASE].limit, INT64_MAX);
 }
 
+static void a_resumed_read_waits_for_loop_time_even_without_apply_time(void **state)
+{
+    struct world *world = *state;
+    keep_neighbor_busy(world, 20);
+    struct test_call *list = call_new_raw("/strongroom.v1.Index/List", "", 0);
+    list->call.actor = "jobs";
+    call_make(world, list);
+    iterate_until_idle(world);
+    sr_share_charge(share_of(world, "jobs"), SR_RESOURCE_APPLY_TIME, 900000000);
+    sr_share_charge(share_of(world, "jobs"), SR_RESOURCE_LOOP_TIME, 900000000);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
+    expect_open(list);
+    keep_neighbor_busy(world, 40);
+    complete_reads(world, SR_API_NONE);
+    expect_served(world, list);
+}
+
+static void an_identity_over_its_share_can_change_the_policy(void **state)
+{
+    struct world *world = *state;
+    struct api_identity identity = {.share = share_of(world, "jobs")};
+    identity.share->quotas[SR_RESOURCE_AUDIT].limit = 1;
+    sr_share_charge(identity.share, SR_RESOURCE_AUDIT, 2);
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    Strongroom__Command deletion = SR_COMMAND(DELETE_RANGE, delete_range, &request);
+    assert_int_equal(api_lacking_resource(&identity, &deletion), SR_RESOURCE_AUDIT);
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    Strongroom__Command policy = SR_COMMAND(POLICY, policy, &change);
+    assert_int_equal(api_lacking_resource(&identity, &policy), SR_RESOURCES);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, world_close)
 
 int main(void)
@@ -293,6 +327,8 @@ int main(void)
         TEST(expensive_watchers_pause_and_lose_no_event),
         TEST(large_leases_expire_in_steps_and_do_not_delay_those_of_others),
         TEST(even_the_only_identity_stays_within_the_memory),
+        TEST(a_resumed_read_waits_for_loop_time_even_without_apply_time),
+        TEST(an_identity_over_its_share_can_change_the_policy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

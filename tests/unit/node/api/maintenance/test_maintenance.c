@@ -5,12 +5,15 @@
  */
 #include "tests/unit/node/api/harness.h"
 
+#include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "node/cluster/defragment_queue.h"
 #include "proto/health.pb-c.h"
 #include "storage/state/state.h"
+#include "tests/wrap.h"
 
 #define MEMBER_LIST  "/etcdserverpb.Cluster/MemberList"
 #define STATUS       "/etcdserverpb.Maintenance/Status"
@@ -205,6 +208,24 @@ static Etcdserverpb__HashKVResponse *hash_of(struct world *world, int64_t revisi
     assert_int_equal(sr_store_flush(world->store, &err), SR_OK);
     await_response(world, test);
     return expect_reply(test, &etcdserverpb__hash_kvresponse__descriptor);
+}
+
+static bool is_at_thread_limit;
+
+WRAP(int, sr_thread_start, (pthread_t * ret, const char *name, void *(*run)(void *), void *arg))
+{
+    return is_at_thread_limit ? EAGAIN : __real_sr_thread_start(ret, name, run, arg);
+}
+
+static void a_hash_is_rejected_at_the_thread_limit(void **state)
+{
+    struct world *world = *state;
+    put(world, "a", "1");
+    is_at_thread_limit = true;
+    struct test_call *test = call_raw(world, "/etcdserverpb.Maintenance/HashKV", "", 0);
+    is_at_thread_limit = false;
+    expect_error(test, SR_API_TOO_MANY_REQUESTS);
+    release(hash_of(world, 0));
 }
 
 static void hashes_are_those_of_the_state(void **state)
@@ -464,6 +485,7 @@ int main(void)
         TEST(status_reports_consensus_and_sizes),
         TEST(hashes_are_those_of_the_state),
         TEST(a_hash_can_be_canceled),
+        TEST(a_hash_is_rejected_at_the_thread_limit),
         TEST(defragment_waits_for_its_result),
         TEST(no_op_methods_succeed),
         cmocka_unit_test_setup_teardown(full_disk_is_an_alarm, world_open_without_space,

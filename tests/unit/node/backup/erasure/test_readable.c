@@ -102,6 +102,26 @@ static void test_retention_removes_them_by_the_announced_date(void **state)
     }
 }
 
+static void test_incremental_backups_before_a_gap_count(void **state)
+{
+    Strongroom__BackupChain chain = {
+        .target = name, .kind = SR_ARCHIVE_INCREMENTAL, .objects = 1, .since_revision = 8};
+    Strongroom__BackupChain *chains[] = {&chain};
+    Strongroom__BackupCatalog catalog = {.n_chain = 1, .chain = chains};
+    Strongroom__LegacyErasure erasure = {.index = 9, .revision = 5, .time_ms = START};
+    struct world world;
+    (void)state;
+    begin(&world);
+    struct sr_readable_backups *readable =
+        sr_readable_backups(&world.config, &catalog, &erasure, START);
+    assert_int_equal(readable->count, 1);
+    sr_free(readable);
+    chain.start_revision = erasure.revision; /* the target was added after the erasure */
+    readable = sr_readable_backups(&world.config, &catalog, &erasure, START);
+    assert_int_equal(readable->count, 0);
+    sr_free(readable);
+}
+
 static void test_locked_incremental_backups_count_until_their_lock_expires(void **state)
 {
     Strongroom__BackupChain chain = {.target = name, .kind = SR_ARCHIVE_INCREMENTAL, .objects = 1};
@@ -112,7 +132,7 @@ static void test_locked_incremental_backups_count_until_their_lock_expires(void 
     (void)state;
     begin(&world);
     world.target.object_lock_days = 30;
-    chain.since_revision = erasure.revision; /* the catalog no longer has them */
+    chain.pruned_revision = erasure.revision; /* the catalog no longer has them */
     struct sr_readable_backups *readable =
         sr_readable_backups(&world.config, &catalog, &erasure, START + 29 * DAY);
     assert_int_equal(readable->count, 1);
@@ -127,6 +147,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_retention_removes_them_by_the_announced_date),
+        cmocka_unit_test(test_incremental_backups_before_a_gap_count),
         cmocka_unit_test(test_locked_incremental_backups_count_until_their_lock_expires),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

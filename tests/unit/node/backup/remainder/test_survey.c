@@ -8,7 +8,7 @@
 
 #include "node/backup/remainder/survey.h"
 #include "proto/command.h"
-#include "storage/state/policy/merge_action.h"
+#include "storage/state/policy_change/merge_action.h"
 #include "tests/unit/storage/cluster_commands.h"
 
 #define OTHER UINT64_C(0x1234)
@@ -235,6 +235,38 @@ static void a_full_list_loses_its_oldest_digests(void **state)
     }
 }
 
+static void forge_announcements(struct world *world, uint64_t first_id, uint64_t count)
+{
+    for (uint64_t i = 0; i < count; i++) {
+        world_forge_announcement(world, 1, first_id + i);
+    }
+}
+
+static void forged_announcements_do_not_hide_a_remainder(void **state)
+{
+    struct world *world = *state;
+    const uint64_t hidden = 1; /* only its announcement names it, and that sorts first */
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_name(hidden, SR_ARCHIVE_FULL, 1, 2, SR_OBJECT_MANIFEST, name);
+    fixture_ok(sr_target_put_bytes(task.target, name, "x", 1, NULL, &failure), &failure);
+    world_forge_announcement(world, 1, hidden);
+    /* These are lower than this cluster, so its check for a takeover does not object to them. */
+    forge_announcements(world, hidden + 1, SR_SUPERSEDED_MAX);
+    run_survey();
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    assert_non_null(sr_backup_superseded(catalog, "far", hidden));
+}
+
+static void a_survey_that_omits_a_cluster_is_not_final(void **state)
+{
+    struct world *world = *state;
+    sr_announcer_step(&announcer); /* it finds that no other cluster is running */
+    forge_announcements(world, OTHER + 1, 1024);
+    sr_survey_step(&task);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    assert_false(sr_backup_chain(catalog, "far", SR_ARCHIVE_FULL)->is_surveyed);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -246,6 +278,8 @@ int main(void)
         TEST(nothing_is_deleted_without_a_tested_backup),
         TEST(nothing_is_deleted_while_another_cluster_stores_heartbeats),
         cmocka_unit_test(a_full_list_loses_its_oldest_digests),
+        TEST(forged_announcements_do_not_hide_a_remainder),
+        TEST(a_survey_that_omits_a_cluster_is_not_final),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

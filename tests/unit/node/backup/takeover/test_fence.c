@@ -159,7 +159,7 @@ static void a_retired_key_is_trusted_until_the_standbys_have_the_next(void **sta
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY;
     change.confirm_key = earlier->public_key;
-    assert_int_equal(world_apply(world, &change), SR_API_BACKUP_NOT_FOUND);
+    assert_int_equal(world_apply(world, &change), SR_API_BACKUP_KEY_CHANGED);
     assert_true(is_stopped(world));
     change.confirm_key = catalog->public_key;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
@@ -187,7 +187,7 @@ static void a_removed_member_cannot_stop_the_cluster(void **state)
 /* ---- The guard ---- */
 
 static struct world *superseded;
-static const struct sr_target_kind *intact;
+static const struct sr_target_operations *intact;
 
 /* Announces the successor while an upload of the old cluster is in flight. */
 static int finish_late(struct sr_target_put *put, struct sr_target_object *ret, struct sr_err *err)
@@ -207,10 +207,10 @@ static void a_superseded_cluster_modifies_nothing(void **state)
                                      &failure),
                &failure);
     fixture_ok(sr_target_put_bytes(guarded, "early", "x", 1, NULL, &failure), &failure);
-    intact = guarded->kind;
-    struct sr_target_kind faulty = *intact;
+    intact = guarded->operations;
+    struct sr_target_operations faulty = *intact;
     faulty.put_finish = finish_late;
-    guarded->kind = &faulty;
+    guarded->operations = &faulty;
     assert_int_equal(sr_target_put_bytes(guarded, "keys", "x", 1,
                                          &(struct sr_target_put_options){.withdraw = true},
                                          &failure),
@@ -245,15 +245,15 @@ static void a_backup_that_a_takeover_may_have_missed_is_not_witnessed(void **sta
     assert_true(sr_backup_witnessed_index(before, "far") > 0);
 
     struct sr_target *guarded = world->members[0].full.target;
-    intact = guarded->kind;
-    struct sr_target_kind faulty = *intact;
+    intact = guarded->operations;
+    struct sr_target_operations faulty = *intact;
     faulty.list = list_after_manifest;
-    guarded->kind = &faulty;
+    guarded->operations = &faulty;
     write_keys(world, 1);
     atomic_store(&world->members[0].full.requested, true);
     test_clock_advance(SECOND);
     sr_backup_job_step(&world->members[0].full);
-    guarded->kind = intact;
+    guarded->operations = intact;
     SR_SHARED const Strongroom__BackupCatalog *after = world_record(world);
     assert_int_equal(after->n_entry, 2);
     assert_int_equal(sr_backup_witnessed_index(after, "far"),

@@ -43,29 +43,29 @@ static int net_get(struct sr_target *target, const char *name, uint64_t offset, 
     if (strcmp(name, net.name) == 0) {
         return sr_err_set(err, SR_NETWORK, "the connection broke");
     }
-    return there(target)->kind->get(there(target), name, offset, size, take, arg, err);
+    return there(target)->operations->get(there(target), name, offset, size, take, arg, err);
 }
 
 static int net_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
                     struct sr_err *err)
 {
-    return there(target)->kind->head(there(target), name, ret, err);
+    return there(target)->operations->head(there(target), name, ret, err);
 }
 
 static int net_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                     struct sr_err *err)
 {
-    return there(target)->kind->list(there(target), prefix, each, arg, err);
+    return there(target)->operations->list(there(target), prefix, each, arg, err);
 }
 
-static const struct sr_target_kind net_kind = {
+static const struct sr_target_operations net_operations = {
     .close = net_close, .get = net_get, .head = net_head, .list = net_list};
 
 static struct sr_target *net_open(const struct world *world)
 {
     struct over_net *over = sr_zalloc(sizeof(*over));
     over->there = uploaded_target(world);
-    over->target.kind = &net_kind;
+    over->target.operations = &net_operations;
     (void)snprintf(over->target.title, sizeof(over->target.title), "%s",
                    sr_target_title(over->there));
     return &over->target;

@@ -105,6 +105,24 @@ static void test_the_rows_of_an_unknown_signer_are_rejected(void **state)
     assert_false(has_user);
 }
 
+static void test_a_backup_is_found_after_a_gap_in_the_sequence(void **state)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_newest_names names;
+    struct sr_target *target = memory_target(&bucket);
+    (void)state;
+    memory_clear(&bucket);
+    sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 50001, 9, SR_OBJECT_MANIFEST, name);
+    memory_add(&bucket, name);
+    fixture_ok(sr_list_newest_names(target, FIXTURE_CLUSTER, 0, 0, &names, &failure), &failure);
+    assert_true(names.has_later);
+    fixture_ok(sr_list_all_names(target, FIXTURE_CLUSTER, 0, 30, &names, &failure), &failure);
+    assert_true(names.has_later);
+    fixture_ok(sr_list_all_names(target, FIXTURE_CLUSTER, 0, 50001, &names, &failure), &failure);
+    assert_false(names.has_later);
+    sr_target_close(target);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, back_up_a_user, close_world)
 
 int main(void)
@@ -114,6 +132,7 @@ int main(void)
         TEST(test_an_unreadable_manifest_is_an_error),
         TEST(test_an_unreadable_archive_is_an_error),
         TEST(test_the_rows_of_an_unknown_signer_are_rejected),
+        TEST(test_a_backup_is_found_after_a_gap_in_the_sequence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,9 @@
  */
 #include "tests/unit/storage/backup/uploaded.h"
 
+#include <inttypes.h>
+
+#include "proto/message.h"
 #include "storage/backup/takeover/heartbeat.h"
 #include "storage/target/target_impl.h"
 
@@ -11,8 +14,8 @@
 #define TIMEOUT_MS 30000
 
 static struct sr_target *target;
-static struct sr_target_kind faulty;
-static const struct sr_target_kind *intact;
+static struct sr_target_operations faulty;
+static const struct sr_target_operations *intact;
 static struct sr_heartbeats heartbeats;
 static struct sr_heartbeat newest;
 static bool is_paused;
@@ -22,9 +25,9 @@ static int set_up(void **state)
 {
     *state = world_open(DAY);
     target = uploaded_target(*state);
-    intact = target->kind;
+    intact = target->operations;
     faulty = *intact;
-    target->kind = &faulty;
+    target->operations = &faulty;
     is_paused = false;
     return 0;
 }
@@ -113,6 +116,44 @@ static void only_a_recent_heartbeat_after_the_last_contact_shows_life(void **sta
     assert_false(sr_heartbeat_is_recent(&heartbeat, 50000, 52000));  /* its clock was ahead */
 }
 
+static void forge(uint64_t cluster_id, uint64_t count)
+{
+    char name[SR_TARGET_NAME_MAX];
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    Strongroom__Heartbeat body = STRONGROOM__HEARTBEAT__INIT;
+    body.timeout_ms = TIMEOUT_MS;
+    sr_message_append(&packed, &body.base);
+    snprintf(name, sizeof(name), SR_HEARTBEAT_PREFIX "%016x-%016" PRIx64 "-%016" PRIx64, STORE,
+             cluster_id, count);
+    fixture_ok(sr_target_put_bytes(target, name, packed.data, packed.size,
+                                   &(struct sr_target_put_options){0}, &failure),
+               &failure);
+    read_store(STORE);
+}
+
+static void a_forged_count_does_not_silence_a_cluster(void **state)
+{
+    (void)state;
+    for (uint64_t cluster_id = 1; cluster_id <= 4; cluster_id++) {
+        beat(STORE, cluster_id, 2);
+        forge(cluster_id, UINT64_MAX - (cluster_id - 1));
+        for (unsigned i = 0; i < 6; i++) {
+            uint64_t seen = sr_heartbeats_of(&heartbeats, cluster_id);
+            beat(STORE, cluster_id, 1);
+            assert_int_not_equal(sr_heartbeats_of(&heartbeats, cluster_id), seen);
+            assert_int_not_equal(sr_heartbeats_of(&heartbeats, cluster_id), 0);
+        }
+    }
+}
+
+static void silence_after_the_highest_count_shows_nothing(void **state)
+{
+    (void)state;
+    forge(1, UINT64_MAX - 1);
+    assert_int_equal(newest.cluster_id, 1);
+    assert_int_equal(newest.timeout_ms, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -120,6 +161,8 @@ int main(void)
         TEST(a_listing_shows_which_clusters_of_the_store_run),
         TEST(heartbeats_do_not_accumulate),
         TEST(only_a_recent_heartbeat_after_the_last_contact_shows_life),
+        TEST(a_forged_count_does_not_silence_a_cluster),
+        TEST(silence_after_the_highest_count_shows_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 
 #include "proto/limits.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/dedup/request_record.h"
 #include "storage/state/state.h"
 
 /* Where the stored result is when the retry arrives. */
@@ -442,6 +443,21 @@ static void retries_during_flushes(void **state)
     assert_null(failed);
 }
 
+static void errors_are_stored_by_name(void **state)
+{
+    static const char field[] = "\0\15KEY_NOT_FOUND";
+    (void)state;
+    for (enum sr_api_error error = 0; error < SR_API_ERROR_COUNT; error++) {
+        SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+        SR_AUTO_PTR(sr_free) struct sr_dedup_entry *parsed = NULL;
+        sr_request_record_pack(&(struct sr_dedup_entry){.error = error}, &packed);
+        assert_int_equal(memmem(packed.data, packed.size, field, sizeof(field) - 1) != NULL,
+                         error == SR_API_KEY_NOT_FOUND);
+        assert_int_equal(sr_request_record_parse(1, sr_buf_bytes(&packed), &parsed, NULL), SR_OK);
+        assert_int_equal(parsed->error, error);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +476,7 @@ int main(void)
         commands_test(all_nodes_expire_the_same_ids),
         commands_test(swapped_results_are_detected),
         commands_test(retries_during_flushes),
+        cmocka_unit_test(errors_are_stored_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -171,6 +171,24 @@ static void only_the_list_of_tables_has_tables(void **state)
     assert_non_null(strstr(err.text, "table main: invalid entry"));
 }
 
+static void an_offset_that_names_another_node_is_corrupt(void **state)
+{
+    enum { NODE = 16 };
+    static _Alignas(SIZE) uint8_t page[SIZE];
+    (void)state;
+    put16(page + 10, PAGE_LEAF);
+    put16(page + 12, PAGE_HEADER + 4);
+    put16(page + 14, SIZE - 2 * NODE);
+    for (size_t i = 0; i < 2; i++) {
+        uint16_t at = (uint16_t)(SIZE - (i + 1) * NODE);
+        put16(page + PAGE_HEADER + 2 * i, at);
+        put16(page + at + 6, NODE - NODE_HEADER);
+    }
+    assert_true(sr_pages_leaf_is_intact(page, SIZE));
+    put16(page + PAGE_HEADER + 2, SIZE - NODE); /* this flips one bit */
+    assert_false(sr_pages_leaf_is_intact(page, SIZE));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +197,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_truncated_overflow_value_is_corrupt, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_list_of_tables_has_tables, set_up, tear_down),
+        cmocka_unit_test(an_offset_that_names_another_node_is_corrupt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

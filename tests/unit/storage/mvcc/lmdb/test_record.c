@@ -172,6 +172,28 @@ static void a_large_index_keeps_up_between_flushes(void **state)
     fixture_close(&fixture);
 }
 
+static void a_header_must_agree_with_its_record_on_encryption(void **state)
+{
+    struct fixture fixture;
+    struct sr_view *view;
+    struct sr_version version;
+    struct sr_err err = {0};
+    struct sr_bytes key = sr_bytes_of("key");
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    (void)state;
+    fixture_init(&fixture);
+    fixture_open(&fixture);
+    fixture_put(&fixture, "key", "value");
+    fixture_flush(&fixture);
+    fixture_ok(sr_view_open(fixture.store, &view, &err), &err);
+    fixture_ok(sr_view_get(view, key, 2, &version, &err), &err);
+    fixture_ok(sr_view_value(view, key, &version, &value, &err), &err);
+    version.encrypted = true;
+    assert_int_equal(sr_view_value(view, key, &version, &value, &err), SR_CORRUPT);
+    sr_view_close(view);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +201,7 @@ int main(void)
         cmocka_unit_test(a_key_of_280_bytes_takes_less_than_530),
         cmocka_unit_test(records_of_any_size_fill_their_pages),
         cmocka_unit_test(a_large_index_keeps_up_between_flushes),
+        cmocka_unit_test(a_header_must_agree_with_its_record_on_encryption),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -358,6 +358,30 @@ static void an_interrupted_snapshot_resumes_within_the_audit_log(void **state)
     fixture_close(&to);
 }
 
+static void a_policy_that_disables_auditing_gets_all_of_its_entries(void **state)
+{
+    applied(*state, policy_init("audit.enabled=true erasure.grace_period=0"));
+    const char *text =
+        entries_of(*state, policy_apply(NULL, "erasure.grace_period=0 access.roles[0].name=first "
+                                              "access.roles[1].name=second"));
+    assert_non_null(strstr(text, "first"));
+    assert_non_null(strstr(text, "second"));
+    assert_non_null(strstr(text, "policy.apply ok"));
+    assert_entries(put_text("a", ""), "");
+}
+
+static void a_revoked_certificate_gets_only_a_small_entry(void **state)
+{
+    applied(*state, audit_on());
+    applied(*state, policy_revoke(NULL, 7, 1));
+    Strongroom__Command *command = txn(txn_request());
+    for (unsigned i = 0; i < 10; i++) {
+        then(command->txn, op_put(put_long(i)->put));
+    }
+    command->revocation_id = 7;
+    assert_non_null(strstr(entries_of(*state, command), "txn CERTIFICATE_REVOKED more_keys=1"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +394,8 @@ int main(void)
         commands_test(pruning_needs_two_clocks_and_the_cluster_key),
         commands_test(moved_entries_expire_in_order_and_by_two_clocks),
         commands_test(an_interrupted_snapshot_resumes_within_the_audit_log),
+        commands_test(a_policy_that_disables_auditing_gets_all_of_its_entries),
+        commands_test(a_revoked_certificate_gets_only_a_small_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,7 +9,8 @@
 #include "proto/limits.h"
 #include "storage/mvcc/system_record.h"
 #include "storage/snapshot/snapshot.h"
-#include "storage/state/apply_internal.h"
+#include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
 #include "tests/unit/storage/policy_commands.h"
 
 enum { READ, WRITE, READWRITE };

@@ -799,6 +799,26 @@ static void a_sequence_is_not_listed_twice(void **state)
     fixture_reopen(fixture);
 }
 
+static void the_last_tested_backup_that_exists_is_not_pruned(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, init_backup(3));
+    add_full_backups(fixture, "a", 3, 1);
+    for (uint8_t i = 1; i <= 3; i++) {
+        applied(fixture, restore_tested("a", i, i, ""));
+    }
+    Strongroom__BackupMissing missing = STRONGROOM__BACKUP_MISSING__INIT;
+    missing.target = sr_unconst("a");
+    missing.sequence = 3;
+    missing.now_ms = 1;
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING);
+    command->backup->missing = &missing;
+    applied(fixture, command);
+    apply_fails(fixture, prune("a", 3, 0, 0), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, prune("a", 2, 0, 0), SR_API_BACKUP_INVALID);
+    applied(fixture, prune("a", 1, 0, 0));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, commands_setup, commands_teardown)
 
 int main(void)
@@ -834,6 +854,7 @@ int main(void)
         TEST(an_empty_command_has_no_effect),
         TEST(alarms_do_not_block_catalog_updates),
         TEST(a_sequence_is_not_listed_twice),
+        TEST(the_last_tested_backup_that_exists_is_not_pruned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

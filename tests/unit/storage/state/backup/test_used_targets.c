@@ -9,8 +9,10 @@
 
 #define DROPPED_INDEX 50
 
-static struct sr_config_target old = {.name = (char[]){"far"}, .url = (char[]){"file:///old"}};
-static struct sr_config_target moved = {.name = (char[]){"far"}, .url = (char[]){"file:///new"}};
+static struct sr_config_target old = {.name = (char[]){"far"},
+                                      .settings.url = (char[]){"file:///old"}};
+static struct sr_config_target moved = {.name = (char[]){"far"},
+                                        .settings.url = (char[]){"file:///new"}};
 static Strongroom__BackupCatalog *catalog;
 
 static void install(struct sr_bytes packed)
@@ -86,8 +88,8 @@ static void a_target_that_is_added_again_is_new(void **state)
 static void a_full_list_keeps_the_targets_of_the_policy(void **state)
 {
     char urls[2][32] = {"file:///first"};
-    struct sr_config_target from[2] = {old, {.name = (char[]){"near"}, .url = urls[0]}};
-    struct sr_config_target to[2] = {old, {.name = from[1].name, .url = urls[1]}};
+    struct sr_config_target from[2] = {old, {.name = (char[]){"near"}, .settings.url = urls[0]}};
+    struct sr_config_target to[2] = {old, {.name = from[1].name, .settings.url = urls[1]}};
     (void)state;
     assert_true(back_up(&old, 10));
     for (size_t i = 0; i < 2 * SR_USED_TARGETS_MAX; i++) {

@@ -61,9 +61,7 @@ static const Strongroom__Command *put_blob(struct fixture *fixture, const char *
         source->upload = secret_of(number);
         source->size = SR_BLOB_UPLOAD_BYTES;
     }
-    assert_int_equal(sr_blob_resolve(fixture->store, command, "ann", &commands_arena,
-                                     &(enum sr_api_error){0}, NULL),
-                     SR_OK);
+    assert_int_equal(sr_blob_resolve(fixture->store, command, "ann", &commands_arena, NULL), SR_OK);
     assert_int_equal(source->upload.len, 0);
     return encrypted(fixture, command);
 }
@@ -76,8 +74,7 @@ static uint32_t content_of(struct fixture *fixture, const char *key, int64_t rev
     struct sr_blob blob;
     struct sr_err err = {0};
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    if (sr_blob_find(view, sr_bytes_of(key), &revision, &blob, &(enum sr_api_error){0}, &err) !=
-        SR_OK) {
+    if (sr_blob_find(view, sr_bytes_of(key), &revision, &blob, &err) != SR_OK) {
         return 0;
     }
     fixture_ok(sr_blob_read_chunk(view, &blob, INT64_MAX, 0, &data, &err), &err);
@@ -152,10 +149,16 @@ static void test_apply_does_not_trust_stale_proposals(void **state)
     assert_string_equal(pair_of(*state, chunk.text), "none");
     assert_int_equal(content_of(*state, "a", 0), 1);
 
-    apply_fails(*state, copy, SR_API_ENTRY_FULL);
+    /* That rejection is not stored, so the same request succeeds with a new descriptor. */
+    apply_fails(*state, with_id(sr_unconst(copy), 1), SR_API_BLOB_SOURCE_CHANGED);
+    applied(*state, with_id(sr_unconst(put_blob(*state, "b", "a", 0)), 1));
+    assert_int_equal(content_of(*state, "b", 0), 1);
+
     copy = put_blob(*state, "b", "a", 0);
     applied(*state, put_text("a", "plain"));
-    apply_fails(*state, copy, SR_API_ENTRY_FULL);
+    apply_fails(*state, copy, SR_API_BLOB_SOURCE_CHANGED);
+    copy->put->lease = 7; /* the first rejection ends the command */
+    apply_fails(*state, copy, SR_API_LEASE_NOT_FOUND);
     apply_fails(*state, put_blob(*state, "p/1/", "a", 0), SR_API_BLOB_OTHER_SUBJECT);
     applied(*state, encrypted(*state, put_text("p/1/a", "v")));
     apply_fails(*state, put_blob(*state, "p/1/", "p/1/a", 0), SR_API_NOT_A_BLOB);

@@ -277,7 +277,7 @@ static void a_switchover_swaps_the_roles_of_two_regions(void **state)
                                          in_region(3, "west", true), in_region(4, "north", true),
                                          member(5, "a", false, 0)};
     applied(fixture, init_members(5, members));
-    apply_fails(fixture, switchover("west"), SR_API_MEMBER_INVALID); /* n1 has no region */
+    apply_fails(fixture, switchover("west"), SR_API_MEMBER_NO_REGION); /* n1 has no region */
     applied(fixture, publish_region(1, "east"));
     apply_fails(fixture, switchover("south"), SR_API_REGION_NO_STANDBY);
     apply_fails(fixture, switchover(""), SR_API_REGION_NO_STANDBY);
@@ -301,13 +301,13 @@ static void a_promotion_replaces_the_members_and_skips_revisions(void **state)
     int64_t last = applied(fixture, put_text("a", "1"));
     Strongroom__Command *command = promotion_of_west(fixture);
     command->cluster->promotion->promotions[0]->last_index--;
-    apply_fails(fixture, command, SR_API_MEMBER_INVALID);
+    apply_fails(fixture, command, SR_API_PROMOTION_INVALID);
     command = promotion_of_west(fixture);
     command->cluster->promotion->promotions[0]->region = text_of("south");
-    apply_fails(fixture, command, SR_API_MEMBER_INVALID); /* it would have no voter */
+    apply_fails(fixture, command, SR_API_PROMOTION_INVALID); /* it would have no voter */
 
     assert_int_equal(applied(fixture, promotion_of_west(fixture)), last + 1000000000);
-    apply_fails(fixture, promotion_of_west(fixture), SR_API_MEMBER_INVALID); /* not again */
+    apply_fails(fixture, promotion_of_west(fixture), SR_API_PROMOTION_INVALID); /* not again */
     assert_int_equal(applied(fixture, put_text("a", "2")), last + 1000000001);
     assert_membership(fixture, "epoch 3: 2 n2/a V0, 3 n3/a V0, 5 n5/a S0; removed 1 4");
 }

@@ -6,11 +6,11 @@
 
 #include "base/log.h"
 #include "storage/snapshot/snapshot.h"
-#include "storage/state/auth/users_command.h"
-#include "storage/state/auth/users_state.h"
+#include "storage/state/auth/users_lists.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/control/values.h"
 #include "storage/state/index/build.h"
+#include "storage/state/users/users_state.h"
 #include "tests/unit/storage/state/control/two_stores.h"
 #include "tests/unit/storage/user_commands.h"
 
@@ -423,6 +423,9 @@ static void the_key_of_an_erased_subject_without_records_is_destroyed(void **sta
     erase_completely(&other, "p/1/");
     merge_other();
     assert_false(subject_of("p/1/").has_key);
+    SR_SHARED const Strongroom__ErasureState *erasures = sr_store_erasure(own.store);
+    assert_int_equal(erasures->erasures - erasures->completed, 1);
+    assert_int_equal(erasures->unlisted_epoch, subject_of("p/1/").erased);
 }
 
 static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
@@ -571,9 +574,9 @@ static void a_promotion_installs_rows_only_in_its_own_entry(void **state)
     add_standby();
     applied(&other, place_hold("p/1/"));
     CHANGES changes = later_changes();
-    apply_fails(&own, install_command(&changes), SR_API_MEMBER_INVALID);
+    apply_fails(&own, install_command(&changes), SR_API_CONTROL_ROWS_INVALID);
     applied(&own, promotion_of_west(&own));
-    apply_fails(&own, install_command(&changes), SR_API_MEMBER_INVALID);
+    apply_fails(&own, install_command(&changes), SR_API_CONTROL_ROWS_INVALID);
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
     assert_int_equal(policy->hold_count, 0);
 }
@@ -622,7 +625,21 @@ static void a_malformed_row_does_not_stop_a_promotion(void **state)
     applied(&other, place_hold("p/1/"));
     CHANGES changes = later_changes();
     changes.rows.size--;
-    assert_int_equal(promote_with(&changes), SR_API_MEMBER_INVALID);
+    assert_int_equal(promote_with(&changes), SR_API_CONTROL_ROWS_INVALID);
+}
+
+static void an_erasure_beyond_the_budget_is_reported_once(void **state)
+{
+    (void)state;
+    add_standby();
+    put_costly_records(&own, "p/1/", SR_PROMOTION_COST_MAX);
+    put_record(&own, "p/2/a");
+    erase_completely(&other, "p/1/");
+    erase_completely(&other, "p/2/");
+    CHANGES changes = later_changes();
+    assert_int_equal(promote_with(&changes), SR_API_NONE);
+    assert_int_equal(live_records("p/2/a"), 1);
+    assert_int_equal(omitted_changes(), 1);
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_both, close_both)
@@ -658,6 +675,7 @@ int main(void)
         TEST(a_promotion_erases_below_a_pattern_that_its_source_lacks),
         TEST(a_promotion_omits_what_the_state_cannot_take_and_installs_the_rest),
         TEST(a_malformed_row_does_not_stop_a_promotion),
+        TEST(an_erasure_beyond_the_budget_is_reported_once),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,7 +3,8 @@
  * Tests that a purge waits for its witnesses, and that another store repeats exactly that purge.
  */
 #include "base/log.h"
-#include "storage/state/policy/purge.h"
+#include "proto/pending_action.h"
+#include "storage/state/history/purge.h"
 #include "tests/unit/storage/state/control/two_stores.h"
 #include "tests/unit/storage/user_commands.h"
 
@@ -186,6 +187,32 @@ static void a_promotion_repeats_the_purge_of_a_deleted_record(void **state)
     assert_false(has_version(&own, PURGED, misfiled));
 }
 
+static void requests_do_not_displace_decided_purges(void **state)
+{
+    (void)state;
+    add_standby();
+    for (int i = 0; i < 2 * SR_PENDING_ACTIONS_MAX; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof(key), "r/%d/letter", i);
+        write_both(key);
+        write_both(key);
+        if (i < SR_PENDING_ACTIONS_MAX) {
+            applied(&own, policy_purge(key));
+        } else {
+            purge_when_due(&other, key);
+        }
+    }
+    CHANGES changes = later_changes();
+    assert_int_equal(promote_with(&changes), SR_API_NONE);
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->n_pending, SR_PENDING_ACTIONS_MAX);
+    for (size_t i = 0; i < policy->n_pending; i++) {
+        assert_true(sr_action_is_decided(policy->pending[i]));
+    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(own.store);
+    assert_int_equal(membership->merge->omitted, SR_PENDING_ACTIONS_MAX);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_retaining, close_both)
 
 int main(void)
@@ -200,6 +227,7 @@ int main(void)
         TEST(with_a_witness_only_the_leader_finishes_a_decided_purge),
         TEST(a_hold_or_a_cancellation_stops_a_decided_purge),
         TEST(a_promotion_repeats_the_purge_of_a_deleted_record),
+        TEST(requests_do_not_displace_decided_purges),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,8 +9,8 @@
 #define SR_TESTS_UNIT_STORAGE_STATE_CONTROL_TWO_STORES_H
 
 #include "storage/mvcc/control/control_table.h"
-#include "storage/state/control/install.h"
-#include "storage/state/control/install_command.h"
+#include "storage/state/takeover/install.h"
+#include "storage/state/takeover/install_command.h"
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/policy_commands.h"

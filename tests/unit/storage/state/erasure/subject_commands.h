@@ -8,8 +8,8 @@
 
 #include "base/tree.h"
 #include "proto/command.h"
-#include "storage/state/erasure/subject_command.h"
 #include "storage/state/state.h"
+#include "storage/state/subject/subject_command.h"
 #include "tests/unit/storage/commands.h"
 
 static inline Strongroom__Command *erasure(Strongroom__ErasureChange__ChangeCase kind)
@@ -107,6 +107,18 @@ static inline void put_subjects(struct fixture *fixture, unsigned first, unsigne
         then(request, op_put(put_request(key, "v")));
     }
     applied(fixture, encrypted(fixture, txn(request)));
+}
+
+/* Gives @subject enough records that erasing it costs more than @cost. Long keys need the fewest.
+ */
+static inline void put_costly_records(struct fixture *fixture, const char *subject, size_t cost)
+{
+    char key[SR_KEY_BYTES_MAX];
+    for (size_t sum = 0; sum <= cost; sum += 3 * sr_key_weight(sr_bytes_of(key))) {
+        (void)snprintf(key, sizeof(key), "%s%032000zu", subject, sum);
+        applied(fixture, encrypted(fixture, put_text(key, "v")));
+        commands_reset();
+    }
 }
 
 static inline int setup(void **state)

@@ -3,8 +3,11 @@
  * Tests subjects that are hidden during the grace period of an erasure, and legacy values written
  * before their pattern was configured.
  */
+#include "proto/rejection.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/lease/lease_read.h"
 #include "storage/state/watch/events.h"
+#include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
 static size_t count_at(struct fixture *fixture, int64_t revision)
@@ -109,7 +112,7 @@ static void test_a_key_is_not_destroyed_before_it_is_due(void **state)
     applied(fixture, hide("p/1/"));
     applied(fixture, elapse(1000)); /* this interval began before the request */
     applied(fixture, elapse(99));
-    apply_fails(fixture, destroy("p/1/"), SR_API_ERASURE_INVALID);
+    apply_fails(fixture, destroy("p/1/"), SR_API_ERASURE_NOT_DUE);
     fixture_flush(fixture);
     fixture_reopen(fixture);
     applied(fixture, elapse(2));
@@ -124,7 +127,6 @@ static void test_a_sorted_read_survives_an_erasure_between_batches(void **state)
     put_subjects(fixture, 1, 2);
     for (int64_t revision = 0; revision <= 2; revision += 2) {
         Etcdserverpb__RangeRequest *request = range_request("p", "q");
-        enum sr_api_error error = SR_API_NONE;
         struct sr_err err = {0};
         struct sr_buf body = {0};
         request->revision = revision;
@@ -134,7 +136,7 @@ static void test_a_sorted_read_survives_an_erasure_between_batches(void **state)
         for (int batch = 0; status == SR_AGAIN; batch++) {
             struct sr_view *view = NULL;
             fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-            status = sr_range_step(range, view, 1, &error, &err);
+            status = sr_range_step(range, view, 1, &err);
             sr_view_close(view);
             if (batch == 0) {
                 applied(fixture, hide("p/1/"));
@@ -159,8 +161,9 @@ static int step(struct fixture *fixture, struct sr_range *range, struct sr_txn_r
     struct sr_view *view = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    int status = range != NULL ? sr_range_step(range, view, 1, ret_error, &err)
-                               : sr_txn_read_step(txn, view, 1, ret_error, &err);
+    int status =
+        range != NULL ? sr_range_step(range, view, 1, &err) : sr_txn_read_step(txn, view, 1, &err);
+    *ret_error = sr_rejection(status, &err);
     sr_view_close(view);
     return status;
 }
@@ -306,6 +309,58 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
     applied(fixture, cancel("p/large/"));
 }
 
+static void test_a_condition_does_not_make_a_subject_too_large(void **state)
+{
+    struct fixture *fixture = *state;
+    put_costly_records(fixture, "p/1/", SR_COMMAND_COST_MAX / 2);
+    Strongroom__Command *command = erase("p/1/");
+    command->erasure->erase->unchanged_since = sr_store_revision(fixture->store);
+    applied(fixture, command);
+}
+
+static void test_a_reused_view_does_not_show_hidden_records(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_view *view = NULL;
+    put_subjects(fixture, 1, 1);
+    applied(fixture, hide("p/1/"));
+    assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
+    sr_view_show_hidden(view);
+    sr_view_close(view);
+    assert_int_equal(read_range(fixture, range_request("p/1/", ""))->n_kvs, 0);
+}
+
+static bool stores_version(struct fixture *fixture, const char *key, int64_t revision)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_version version;
+    struct sr_err err = {0};
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    return sr_view_get_any(view, sr_bytes_of(key), revision, &version, &err) == SR_OK;
+}
+
+/* The two subjects differ only in a part that a purge marker has no space for. */
+static void test_the_longest_subject_loses_its_retained_history(void **state)
+{
+    struct fixture *fixture = *state;
+    static char keys[2][SR_KEY_BYTES_MAX + 1];
+    int64_t revisions[2];
+    applied(fixture, policy_init("erasure.subjects[0]=p/*/ erasure.grace_period=0 "
+                                 "storage.retention[0].keys=p/*/ storage.retention[0].period=8y"));
+    for (int i = 0; i < 2; i++) {
+        (void)snprintf(keys[i], sizeof(keys[i]), "p/%0*d/a", SR_KEY_BYTES_MAX - 4, i);
+        revisions[i] = applied(fixture, encrypted(fixture, put_text(keys[i], "old")));
+        applied(fixture, encrypted(fixture, put_text(keys[i], "new")));
+    }
+    Strongroom__Command *command = erase(keys[0]);
+    command->erasure->erase->subject.len -= strlen("a");
+    applied(fixture, command);
+    applied(fixture, compact(applied(fixture, put_text("other", ""))));
+    fixture_finish_compaction(fixture);
+    assert_false(stores_version(fixture, keys[0], revisions[0]));
+    assert_true(stores_version(fixture, keys[1], revisions[1]));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +373,9 @@ int main(void)
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
         subjects_test(test_requests_beyond_the_limits_change_nothing),
+        subjects_test(test_a_condition_does_not_make_a_subject_too_large),
+        subjects_test(test_a_reused_view_does_not_show_hidden_records),
+        subjects_test(test_the_longest_subject_loses_its_retained_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

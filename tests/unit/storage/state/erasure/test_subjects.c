@@ -149,7 +149,6 @@ static void test_an_undecryptable_value_does_not_fail_the_store(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__RangeRequest *request = range_request("p/1/", "");
-    enum sr_api_error error = SR_API_NONE;
     struct sr_view *view = NULL;
     struct sr_err err = {0};
     const Strongroom__Command *forged = encrypted(fixture, put_text("p/1/", "v"));
@@ -159,7 +158,7 @@ static void test_an_undecryptable_value_does_not_fail_the_store(void **state)
     assert_false(txn_response()->succeeded);
     struct sr_range *range = sr_range_new(request);
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    assert_int_equal(sr_range_step(range, view, 10, &error, &err), SR_KEY);
+    assert_int_equal(sr_range_step(range, view, 10, &err), SR_KEY);
     sr_view_close(view);
     sr_range_free(range);
     forged->put->value.len = 3;
@@ -171,20 +170,19 @@ static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
     struct fixture *fixture = *state;
     struct sr_range *ranges[2];
     struct sr_view *views[2];
-    enum sr_api_error error = SR_API_NONE;
     struct sr_err err = {0};
     put_subjects(fixture, 1, 2);
     applied(fixture, encrypted(fixture, put_text("p/1/b", "v")));
     fixture_ok(sr_view_open(fixture->store, &views[0], &err), &err);
     for (size_t i = 0; i < 2; i++) {
         ranges[i] = sr_range_new(range_request("p", "q"));
-        assert_int_equal(sr_range_step(ranges[i], views[0], 1, &error, &err), SR_AGAIN);
+        assert_int_equal(sr_range_step(ranges[i], views[0], 1, &err), SR_AGAIN);
     }
     applied(fixture, erase("p/1/"));
     fixture_ok(sr_view_open(fixture->store, &views[1], &err), &err);
     for (size_t i = 0; i < 2; i++) {
         struct sr_buf body = {0};
-        while (sr_range_step(ranges[i], views[i], 10, &error, &err) == SR_AGAIN) {
+        while (sr_range_step(ranges[i], views[i], 10, &err) == SR_AGAIN) {
         }
         sr_range_pack(ranges[i], &body);
         Etcdserverpb__RangeResponse *got =

@@ -3,6 +3,7 @@
  * Tests that a sweep removes exactly the subjects that neither the history nor a backup has.
  */
 #include "storage/encryption/archive_key.h"
+#include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/sweep.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
@@ -129,12 +130,31 @@ static void test_a_subject_stays_while_a_backup_has_it(void **state)
     assert_false(stays(fixture, 9, 21, 21, 0));
 }
 
+static void test_a_subject_stays_for_a_location_that_was_merged(void **state)
+{
+    struct fixture *fixture = *state;
+    put_subjects(fixture, 1, 1);
+    sr_subjects_set_span(fixture->store->subjects,
+                         &(struct sr_subject_info){.created = 10, .unused = 20});
+    Strongroom__ErasureState erasures = STRONGROOM__ERASURE_STATE__INIT;
+    struct sr_key_copies space;
+    sr_key_copies_edit(&erasures, &space);
+    (void)sr_key_copies_add(&erasures, STRONGROOM__KEY_COPY__KIND__LOCATION, 1);
+    for (uint64_t i = 0; i < SR_KEY_COPIES_MAX; i++) {
+        (void)sr_key_copies_add(&erasures, STRONGROOM__KEY_COPY__KIND__MEMBER, 2 + i);
+    }
+    Strongroom__ErasureSweep command = {.n_rows = 1, .rows = &(uint32_t){0}};
+    assert_int_equal(sr_sweep_apply(fixture->store, &erasures, &command), SR_API_NONE);
+    assert_int_equal(sr_subjects_rows(fixture->store->subjects), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         subjects_test(test_only_subjects_without_a_version_are_removed),
         subjects_test(test_a_put_that_races_with_a_sweep_keeps_its_key),
         subjects_test(test_a_subject_stays_while_a_backup_has_it),
+        subjects_test(test_a_subject_stays_for_a_location_that_was_merged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

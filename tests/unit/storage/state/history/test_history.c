@@ -2,6 +2,7 @@
  *
  * Tests commit times, the search by time, and the list of a key's versions.
  */
+#include "proto/rejection.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
@@ -33,21 +34,20 @@ static enum sr_api_error read_page(struct fixture *fixture,
                                    const Strongroom__V1__HistoryRequest *request,
                                    Strongroom__V1__HistoryResponse **ret)
 {
-    enum sr_api_error error = SR_API_NONE;
     struct sr_view *view = NULL;
     struct sr_buf body = {0};
     struct sr_err err = {0};
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    int status = sr_versions_list(request, view, false, &body, &error, &err);
+    int status = sr_versions_list(request, view, false, &body, &err);
     sr_view_close(view);
-    fixture_ok(status == SR_INVALID ? SR_OK : status, &err);
+    fixture_ok(sr_ignore_rejection(status), &err);
     struct sr_buf kept = {.data = commands_alloc(body.size + 1), .size = body.size};
     if (body.size > 0) {
         memcpy(kept.data, body.data, body.size);
     }
     *ret = unpack_response(&kept, &strongroom__v1__history_response__descriptor);
     sr_buf_close(&body);
-    return error;
+    return sr_rejection(status, &err);
 }
 
 /* Returns all pages, as "key=value@time" for a put and "-key@time" for a delete. */

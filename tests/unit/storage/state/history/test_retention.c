@@ -3,6 +3,7 @@
  * Tests retained history, legal holds, and purges, on two members that compact at different times.
  */
 #include "proto/erasure.pb-c.h"
+#include "proto/rejection.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/scrub.h"
 #include "storage/snapshot/format.h"
@@ -11,7 +12,7 @@
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/sweep.h"
 #include "storage/state/history/versions.h"
-#include "storage/state/kv/range.h"
+#include "storage/state/range/range.h"
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
@@ -43,11 +44,10 @@ static const Strongroom__V1__HistoryResponse *history(struct fixture *fixture, c
     Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_close) struct sr_buf body = {0};
-    enum sr_api_error error;
     request.key = data_of(key);
     request.with_values = true;
     OK(sr_view_open(fixture->store, &view, &failure));
-    OK(sr_versions_list(&request, view, false, &body, &error, &failure));
+    OK(sr_versions_list(&request, view, false, &body, &failure));
     return unpack_response(&body, &strongroom__v1__history_response__descriptor);
 }
 
@@ -57,16 +57,15 @@ static int64_t count_at(struct fixture *fixture, const char *key, const char *en
     Etcdserverpb__RangeRequest *request = range_request(key, end);
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_close) struct sr_buf body = {0};
-    enum sr_api_error error = SR_API_NONE;
     request->revision = revision;
     request->limit = 1;
     struct sr_range *range = sr_range_new(request);
     sr_range_read_retained(range, true);
     OK(sr_view_open(fixture->store, &view, &failure));
     int status;
-    while ((status = sr_range_step(range, view, 1, &error, &failure)) == SR_AGAIN) {
+    while ((status = sr_range_step(range, view, 1, &failure)) == SR_AGAIN) {
     }
-    if (error != SR_API_COMPACTED) {
+    if (sr_rejection(status, &failure) != SR_API_COMPACTED) {
         OK(status);
         sr_range_pack(range, &body);
     }
@@ -491,10 +490,9 @@ static void a_compacted_delete_makes_no_subject_due(void **state)
 static enum sr_api_error blob_error(struct fixture *fixture, const char *key, int64_t revision)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    enum sr_api_error error = SR_API_NONE;
     OK(sr_view_open(fixture->store, &view, &failure));
-    (void)sr_blob_find(view, sr_bytes_of(key), &revision, &(struct sr_blob){0}, &error, &failure);
-    return error;
+    int status = sr_blob_find(view, sr_bytes_of(key), &revision, &(struct sr_blob){0}, &failure);
+    return sr_rejection(status, &failure);
 }
 
 static void a_purged_version_has_the_same_error_before_and_after_its_removal(void **state)

@@ -6,8 +6,9 @@
 #include "proto/watch.pb-c.h"
 #include "storage/encryption/aead.h"
 #include "storage/snapshot/incremental_format.h"
-#include "storage/state/apply_internal.h"
-#include "storage/state/kv/command_values.h"
+#include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
+#include "storage/state/values/command_values.h"
 #include "storage/state/watch/events.h"
 #include "tests/dictionary.h"
 #include "tests/unit/storage/policy_commands.h"
@@ -231,10 +232,9 @@ static void test_an_invalid_frame_does_not_fail_the_store(void **state)
 
         struct sr_view *view = NULL;
         struct sr_err err = {0};
-        enum sr_api_error error = SR_API_NONE;
         struct sr_range *range = sr_range_new(range_request("k", ""));
         fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-        assert_int_equal(sr_range_step(range, view, 1000, &error, &err), SR_KEY);
+        assert_int_equal(sr_range_step(range, view, 1000, &err), SR_KEY);
         sr_view_close(view);
         sr_range_free(range);
 

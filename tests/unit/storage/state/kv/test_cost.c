@@ -4,7 +4,7 @@
  */
 #include "tests/unit/storage/commands.h"
 
-#include "storage/state/apply_internal.h"
+#include "storage/state/core/context.h"
 
 enum { LONG = 32000, MIB = 1 << 20 };
 

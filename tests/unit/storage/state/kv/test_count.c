@@ -35,12 +35,11 @@ static void reader_start(struct reader *reader, int64_t revision, int64_t limit)
 /* Runs one batch. Returns the count, or -1 if the range has not finished. */
 static int64_t reader_step(struct reader *reader, struct sr_store *store, size_t work)
 {
-    enum sr_api_error error = SR_API_NONE;
     struct sr_view *view = NULL;
     struct sr_buf body = {0};
     struct sr_err err = {0};
     fixture_ok(sr_view_open(store, &view, &err), &err);
-    int status = sr_range_step(reader->range, view, work, &error, &err);
+    int status = sr_range_step(reader->range, view, work, &err);
     sr_view_close(view);
     if (status == SR_AGAIN) {
         return -1;

@@ -3,6 +3,7 @@
  * Tests range requests against etcd's rules one by one, and then against a simple model with every
  * batch size.
  */
+#include "proto/rejection.h"
 #include "tests/unit/storage/commands.h"
 
 #define NONE    ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE
@@ -278,7 +279,8 @@ static int step(struct fixture *fixture, struct sr_range *range, enum sr_api_err
     struct sr_err err = {0};
     struct sr_view *view = NULL;
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    int rc = sr_range_step(range, view, 2, ret_error, &err);
+    int rc = sr_range_step(range, view, 2, &err);
+    *ret_error = sr_rejection(rc, &err);
     sr_view_close(view);
     return rc;
 }
@@ -403,7 +405,7 @@ static void a_range_overtaken_by_compaction(void **state)
     applied(fixture, del(delete_request("b", "d")));
     applied(fixture, compact(11));
     fixture_finish_compaction(fixture);
-    assert_int_equal(step(fixture, old, &error), SR_INVALID);
+    assert_int_equal(step(fixture, old, &error), SR_COMMAND_REJECTED);
     assert_int_equal(error, SR_API_COMPACTED);
     assert_string_equal(finish(fixture, latest), "a d /2"); /* restarted */
     assert_int_equal(sr_range_header_revision(latest), 11);
@@ -426,7 +428,7 @@ static void a_range_overtaken_repeatedly_fails(void **state)
         applied(fixture, compact(revision));
         rc = step(fixture, range, &error);
     }
-    assert_int_equal(rc, SR_INVALID);
+    assert_int_equal(rc, SR_COMMAND_REJECTED);
     assert_int_equal(error, SR_API_COMPACTED);
     assert_true(rounds > 1);
     sr_range_free(range);

@@ -329,13 +329,12 @@ static void reading_transactions_need_no_log(void **state)
     struct sr_view *view = NULL;
     struct sr_buf body = {0};
     struct sr_err err = {0};
-    enum sr_api_error error = SR_API_NONE;
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    assert_int_equal(sr_txn_read_step(read, view, 1, &error, &err), SR_AGAIN);
+    assert_int_equal(sr_txn_read_step(read, view, 1, &err), SR_AGAIN);
     sr_view_close(view);
     applied(fixture, put_text("k", "later")); /* the read stays at its starting revision */
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    fixture_ok(sr_txn_read_step(read, view, 1000, &error, &err), &err);
+    fixture_ok(sr_txn_read_step(read, view, 1000, &err), &err);
     assert_int_equal(sr_txn_read_header_revision(read), 2);
     sr_txn_read_pack(read, &body);
     const Etcdserverpb__TxnResponse *response =
@@ -366,11 +365,10 @@ static void a_reading_transaction_is_overtaken_by_compaction(void **state)
     then(request, op_range(range_request("b", "")));
     struct sr_txn_read *read = sr_txn_read_new(request);
     struct sr_err err = {0};
-    enum sr_api_error error = SR_API_NONE;
     for (int i = 0; i < 2; i++) {
         struct sr_view *view = NULL;
         fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-        assert_int_equal(sr_txn_read_step(read, view, i == 0 ? 1 : 1000, &error, &err),
+        assert_int_equal(sr_txn_read_step(read, view, i == 0 ? 1 : 1000, &err),
                          i == 0 ? SR_AGAIN : SR_OK);
         sr_view_close(view);
         if (i == 0) {

@@ -67,7 +67,7 @@ static void nothing_comes_due_while_all_administrators_are_revoked(void **state)
     applied(*state, revocation("bob", "ada"));
     rejected(*state, reinstatement("ada", "ada"), SR_API_ADMINISTRATOR_REVOKED);
     wait_for_grace_period(*state);
-    rejected(*state, destroy("p/1/"), SR_API_ERASURE_INVALID);
+    rejected(*state, destroy("p/1/"), SR_API_ERASURE_NOT_DUE);
     SR_SHARED const Strongroom__V1__PolicyState *policy =
         sr_store_policy(((struct fixture *)*state)->store);
     assert_int_equal(policy->version, 1);

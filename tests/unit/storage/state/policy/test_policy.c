@@ -5,7 +5,7 @@
  */
 #include "storage/policy/diff.h"
 #include "storage/state/audit/audit.h"
-#include "storage/state/erasure/erasure.h"
+#include "storage/state/subject/erasure.h"
 #include "tests/unit/storage/audit_commands.h"
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
@@ -167,7 +167,7 @@ static void no_other_command_bypasses_the_policy(void **state)
     rejected(fixture, configure("q/*/"), SR_API_POLICY_INVALID);
     applied(fixture, erase("p/1/")); /* the command has no grace period */
     rejected(fixture, elapse(5000), SR_API_POLICY_INVALID);
-    rejected(fixture, destroy("p/1/"), SR_API_ERASURE_INVALID);
+    rejected(fixture, destroy("p/1/"), SR_API_ERASURE_NOT_DUE);
     Strongroom__Command *confirm = erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM, "p/1/");
     confirm->erasure->confirm->requester = (char *)data_of("eve").data;
     rejected(fixture, confirm, SR_API_SECOND_APPROVER);
@@ -185,20 +185,6 @@ static void apply_limits_the_operations_of_a_transaction(void **state)
     rejected(*state, txn(request), SR_API_TOO_MANY_OPS);
     applied(*state, policy_apply("ada", STRONG " client.max_txn_ops=129"));
     applied(*state, txn(request));
-}
-
-static Strongroom__Command *policy_revoke(const char *actor, uint64_t first, size_t count)
-{
-    Strongroom__Command *command =
-        policy_command(actor, STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE);
-    Strongroom__V1__Revocations *request = command->policy->revoke =
-        commands_alloc(sizeof(*request));
-    strongroom__v1__revocations__init(request);
-    request->ids = commands_alloc(count * sizeof(uint64_t));
-    for (; request->n_ids < count; request->n_ids++) {
-        request->ids[request->n_ids] = first + request->n_ids;
-    }
-    return command;
 }
 
 static void expect_revoked(struct fixture *fixture, size_t count, size_t at, uint64_t id)
@@ -227,6 +213,30 @@ static void revocations_are_a_bounded_set_that_only_nodes_extend(void **state)
     expect_revoked(*state, SR_REVOKED_MAX, 4, busy_ca + 4);
 }
 
+static void an_action_of_a_certificate_that_a_merge_revokes_never_takes_effect(void **state)
+{
+    uint64_t stolen = 7;
+    Strongroom__Command *weakening = policy_apply("ada", WEAK);
+    weakening->revocation_id = stolen;
+    applied(*state, weakening);
+
+    Strongroom__V1__PendingMerge merge = STRONGROOM__V1__PENDING_MERGE__INIT;
+    merge.cluster_id = 1;
+    merge.revocations = &stolen;
+    merge.n_revocations = 1;
+    Strongroom__Command *command =
+        policy_command("bob", STRONGROOM__V1__POLICY_CHANGE__CHANGE_MERGE);
+    command->policy->merge = &merge;
+    applied(*state, command);
+    applied(*state, policy_decide("ada", 2, true)); /* with her new certificate */
+    expect_revoked(*state, 1, 0, stolen);
+
+    rejected(*state, policy_decide("bob", 1, true), SR_API_REQUESTER_REVOKED);
+    applied(*state, policy_elapse(0));
+    applied(*state, policy_elapse(1000));
+    expect_state(*state, 1, 0, true);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, start, teardown)
 
 int main(void)
@@ -241,6 +251,7 @@ int main(void)
         TEST(no_other_command_bypasses_the_policy),
         TEST(apply_limits_the_operations_of_a_transaction),
         TEST(revocations_are_a_bounded_set_that_only_nodes_extend),
+        TEST(an_action_of_a_certificate_that_a_merge_revokes_never_takes_effect),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

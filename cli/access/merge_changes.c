@@ -1,0 +1,788 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which changes `strongroom access merge` carries over from a superseded cluster ("other")
+ * to the running one ("own"), and builds the calls for them (decision 0205).
+ *
+ * Both are given as control rows. A row is one fact about access, such as a user, a grant, a legal
+ * hold, or an erasure. Its ID is a byte for its kind and a hash of its name, and its stamp orders
+ * its changes. A row without a value is a tombstone: the fact was removed. A tombstone has no name,
+ * so its call is built from the own row.
+ *
+ * 1. The other cluster's rows with a higher stamp than the own ones are selected as "newer".
+ * 2. Rows with equal values are skipped, and both values of the others are unpacked.
+ * 3. The row's kind selects a translation, which adds a call, lists the row, or omits it.
+ *
+ * An attacker may have controlled the other cluster. So a row becomes a call only in three cases:
+ * it narrows access; it prevents a change, as a hold or a cancellation does; or the server makes it
+ * wait for a grace period or a second administrator if it weakens protection. Everything else is
+ * only listed. What is pending already is omitted, so that a repeated merge restarts no grace
+ * period.
+ */
+#include "cli/access/merge_changes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/auth/auth.h"
+#include "proto/access_change.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/limits.h"
+#include "proto/pending_action.h"
+#include "storage/state/control/values.h"
+
+#define REASON "merged from a superseded cluster"
+
+/* One row in which the clusters differ. At least one of the values is set. */
+struct difference {
+    struct merge_changes *changes;
+    struct sr_arena *arena;
+    const struct sr_control_row *row;
+    const Strongroom__ControlValue *own, *other; /* NULL: that cluster lacks the fact */
+    const Strongroom__ControlValue *named;       /* @other, or else @own */
+};
+
+/* ---- Rows ---- */
+
+static bool has_value(const struct sr_control_row *row)
+{
+    return row != NULL && row->value.size > 0;
+}
+
+static const struct sr_control_row *find_named(const struct sr_control_index *index,
+                                               Strongroom__ControlValue__KindCase kind,
+                                               struct sr_bytes name)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(kind, name, id);
+    return sr_control_index_find(index, id);
+}
+
+/* Returns the row of @kind that has the same name as @row. */
+static const struct sr_control_row *find_sibling(const struct sr_control_index *index,
+                                                 Strongroom__ControlValue__KindCase kind,
+                                                 const struct sr_control_row *row)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    memcpy(id, row->id, sizeof(id));
+    id[0] = (uint8_t)kind;
+    return sr_control_index_find(index, id);
+}
+
+/* NULL if @row has no value. An invalid one is reported when its own row is translated. */
+static const Strongroom__ControlValue *value_of(const struct difference *difference,
+                                                const struct sr_control_row *row)
+{
+    Strongroom__ControlValue *value = NULL;
+    if (has_value(row)) {
+        (void)sr_control_value_unpack(row, difference->arena, &value, &(struct sr_err){0});
+    }
+    return value;
+}
+
+/* Returns the own pending action that has the same object as @action, or NULL. */
+static const Strongroom__V1__PendingAction *own_action(const struct difference *difference,
+                                                       const Strongroom__V1__PendingAction *action)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+    sr_action_append_object(action, &name);
+    const Strongroom__ControlValue *value =
+        value_of(difference, find_named(&difference->changes->own, SR_CONTROL_KIND(PENDING),
+                                        sr_buf_bytes(&name)));
+    return value != NULL ? value->pending : NULL;
+}
+
+/* @value is a user or a role. */
+static const Strongroom__ControlPrincipal *principal_of(const Strongroom__ControlValue *value)
+{
+    return value->kind_case == SR_CONTROL_KIND(USER) ? value->user->user : value->role;
+}
+
+/* A name can be deleted and created again, so the revision of its creation identifies a user or a
+ * role. */
+static bool is_principal(const Strongroom__ControlValue *value,
+                         const Strongroom__ControlPrincipal *principal)
+{
+    return value != NULL && principal_of(value)->created_revision == principal->created_revision;
+}
+
+/* Whether the running cluster has exactly this user or role, and the merge does not delete it. */
+static bool stays(const struct difference *difference, Strongroom__ControlValue__KindCase kind,
+                  const Strongroom__ControlPrincipal *principal)
+{
+    struct sr_bytes name = sr_bytes_of(principal->name);
+    const struct sr_control_row *own = find_named(&difference->changes->own, kind, name);
+    const struct sr_control_row *newer = find_named(&difference->changes->newer, kind, name);
+    return is_principal(value_of(difference, own), principal) &&
+           (newer == NULL || is_principal(value_of(difference, newer), principal));
+}
+
+/* ---- Texts ---- */
+
+/* Names are escaped, because an attacker could otherwise forge lines of the list that the operator
+ * reviews. */
+static void append_name(struct sr_buf *text, const char *label, struct sr_bytes name)
+{
+    sr_buf_append_text(text, label);
+    text_escape((struct strongroom_bytes){(const char *)name.data, name.size}, false, text);
+}
+
+static void append_range(struct sr_buf *text, const Strongroom__ControlPrincipal *role,
+                         const Authpb__Permission *range)
+{
+    const char *kind = auth_kind_of_range(range);
+    append_name(text, " of role ", sr_bytes_of(role->name));
+    append_name(text, " on ", sr_bytes_from(range->key));
+    if (strcmp(kind, "end") == 0) {
+        append_name(text, " up to ", sr_bytes_from(range->range_end));
+    } else {
+        append_name(text, " (", sr_bytes_of(kind));
+        sr_buf_append_text(text, ")");
+    }
+}
+
+static void append_id(struct sr_buf *text, const char *label, uint64_t id)
+{
+    char digits[2 * sizeof(id) + 1];
+    (void)snprintf(digits, sizeof(digits), "%016" PRIx64, id);
+    append_name(text, label, sr_bytes_of(digits));
+}
+
+static void describe_action(const Strongroom__V1__PendingAction *action, struct sr_buf *text)
+{
+    append_name(text, "pending action to ", sr_bytes_of(sr_action_kind_of(action).effect));
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(DISCARD):
+        append_id(text, ": ", action->discard->cluster_id);
+        break;
+    case SR_ACTION_KIND(MERGE):
+        append_id(text, ": ", action->merge->cluster_id);
+        break;
+    case SR_ACTION_KIND(REINSTATE):
+        append_name(text, ": ", sr_bytes_of(action->reinstate->name));
+        break;
+    case SR_ACTION_KIND(DROP_INDEX):
+        append_name(text, ": ", sr_bytes_of(action->drop_index));
+        break;
+    case SR_ACTION_KIND(CREATE_INDEX):
+        append_name(text, ": ", sr_bytes_of(action->create_index->name));
+        break;
+    case SR_ACTION_KIND(ACCESS):
+        sr_buf_append_text(text, ": ");
+        sr_access_change_describe(action->access, text);
+        break;
+    case SR_ACTION_KIND(RELEASE_HOLD):
+        append_name(text, ": ", sr_bytes_from(action->release_hold->subject));
+        append_name(text, " for case ", sr_bytes_of(action->release_hold->case_name));
+        break;
+    case SR_ACTION_KIND(PURGE):
+        append_name(text, ": ", sr_bytes_from(action->purge->key));
+        break;
+    default:
+        break;
+    }
+}
+
+static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
+{
+    switch (value->kind_case) {
+    case SR_CONTROL_KIND(USER):
+        append_name(text, "user ", sr_bytes_of(value->user->user->name));
+        break;
+    case SR_CONTROL_KIND(PASSWORD):
+        append_name(text, "password of user ", sr_bytes_of(value->password->user->name));
+        break;
+    case SR_CONTROL_KIND(GRANT):
+        append_name(text, "role ", sr_bytes_of(value->grant->role->name));
+        append_name(text, " of user ", sr_bytes_of(value->grant->user->name));
+        break;
+    case SR_CONTROL_KIND(ROLE):
+        append_name(text, "role ", sr_bytes_of(value->role->name));
+        break;
+    case SR_CONTROL_KIND(PERMISSION):
+        append_name(text, "permission ",
+                    sr_bytes_of(auth_access_name(value->permission->permission)));
+        append_range(text, value->permission->role, value->permission->permission);
+        break;
+    case SR_CONTROL_KIND(RULE):
+        append_name(text, "rule ", sr_bytes_of(auth_rule_name(value->rule->rule)));
+        append_range(text, value->rule->role,
+                     &(Authpb__Permission){.key = value->rule->rule->key,
+                                           .range_end = value->rule->rule->range_end});
+        break;
+    case SR_CONTROL_KIND(HOLD):
+        append_name(text, "hold on ", sr_bytes_from(value->hold->subject));
+        append_name(text, " for case ", sr_bytes_of(value->hold->case_name));
+        break;
+    case SR_CONTROL_KIND(REVOCATION):
+        append_id(text, "certificate revocation ", value->revocation);
+        break;
+    case SR_CONTROL_KIND(REVOKED_IDENTITY):
+        append_name(text, "revocation of the identity ",
+                    sr_bytes_of(value->revoked_identity->name));
+        break;
+    case SR_CONTROL_KIND(PENDING):
+        describe_action(value->pending, text);
+        break;
+    case SR_CONTROL_KIND(INDEX):
+        append_name(text, "index ", sr_bytes_of(value->index->name));
+        break;
+    case SR_CONTROL_KIND(HIDDEN):
+        append_name(text, "erasure of ", sr_bytes_from(value->hidden->request->subject));
+        break;
+    case SR_CONTROL_KIND(PURGE):
+        append_id(text, "purge of the key whose SHA-256 starts with ",
+                  sr_get_u64(value->purge->key_id.data));
+        break;
+    default:
+        sr_buf_append_text(text, value->kind_case == SR_CONTROL_KIND(POLICY) ? "policy"
+                                                                             : "authentication");
+        break;
+    }
+}
+
+/* ---- Changes ---- */
+
+/* Adds a change without a call, whose text is @verb and the row's name. The result is valid until
+ * the next change is added. */
+static struct merge_change *add_without_call(const struct difference *difference,
+                                             enum merge_phase phase, const char *verb)
+{
+    struct merge_change *change =
+        (void *)sr_buf_extend(&difference->changes->list, sizeof(*change));
+    *change = (struct merge_change){.phase = phase, .row = difference->row};
+    sr_buf_append_text(&change->text, verb);
+    sr_buf_append_text(&change->text, " ");
+    describe(difference->named, &change->text);
+    return change;
+}
+
+/* Adds a change that calls @method with a copy of @request. Returns its text, which the caller may
+ * extend until the next change is added. */
+static struct sr_buf *add(const struct difference *difference, enum merge_phase phase,
+                          const char *verb, enum sr_method_id method,
+                          const ProtobufCMessage *request)
+{
+    struct merge_change *change = add_without_call(difference, phase, verb);
+    change->method = method;
+    change->request = sr_message_copy(request);
+    return &change->text;
+}
+
+static void list_only(const struct difference *difference)
+{
+    const char *verb = difference->own == NULL     ? "new"
+                       : difference->other == NULL ? "removed"
+                                                   : "changed";
+    add_without_call(difference, MERGE_LIST_ONLY, verb);
+}
+
+/* ---- Users and roles ---- */
+
+/* The row has a value while authentication is enabled. Disabling it would widen access. */
+static void merge_authentication(const struct difference *difference)
+{
+    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    if (difference->own == NULL) {
+        add(difference, MERGE_CONFIGURE, "enable", SR_METHOD_AUTH_ENABLE, &request.base);
+    } else {
+        list_only(difference);
+    }
+}
+
+/* Carries over the deletion of a user or a role. If the other cluster has created the name again,
+ * it has deleted the own one first. So that is deleted here too, and the new one is only listed. */
+static void merge_principal(const struct difference *difference)
+{
+    Etcdserverpb__AuthUserDeleteRequest user = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    Etcdserverpb__AuthRoleDeleteRequest role = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    user.name = role.role = principal_of(difference->named)->name;
+    if (difference->own == NULL || is_principal(difference->other, principal_of(difference->own))) {
+        list_only(difference);
+        return;
+    }
+    if (difference->own->kind_case == SR_CONTROL_KIND(USER)) {
+        add(difference, MERGE_RESTRICT, "delete", SR_METHOD_AUTH_USER_DELETE, &user.base);
+    } else {
+        add(difference, MERGE_RESTRICT, "delete", SR_METHOD_AUTH_ROLE_DELETE, &role.base);
+    }
+    if (difference->other != NULL) {
+        add_without_call(difference, MERGE_LIST_ONLY, "new");
+    }
+}
+
+/* The old password may have leaked, and an attacker may have chosen the new one. So neither works
+ * afterward. The caller's own stays, because its remaining calls would fail. */
+static void merge_password(const struct difference *difference)
+{
+    const Strongroom__ControlPrincipal *user = difference->named->password->user;
+    const char *caller = difference->changes->caller;
+    if (!stays(difference, SR_CONTROL_KIND(USER), user)) {
+        return; /* the user's own row is listed */
+    }
+    if (difference->own == NULL || (caller != NULL && strcmp(caller, user->name) == 0)) {
+        list_only(difference);
+        return;
+    }
+    Strongroom__V1__UserClearPasswordRequest request =
+        STRONGROOM__V1__USER_CLEAR_PASSWORD_REQUEST__INIT;
+    request.name = user->name;
+    add(difference, MERGE_RESTRICT, "clear", SR_METHOD_AUTH_USER_CLEAR_PASSWORD, &request.base);
+}
+
+/* A new grant would widen access, so it is only listed. A removed one needs no call if the merge
+ * deletes its user. */
+static void merge_grant(const struct difference *difference)
+{
+    const Strongroom__ControlGrant *grant = difference->named->grant;
+    Etcdserverpb__AuthUserRevokeRoleRequest request =
+        ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
+    request.name = grant->user->name;
+    request.role = grant->role->name;
+    if (difference->other != NULL) {
+        list_only(difference);
+    } else if (stays(difference, SR_CONTROL_KIND(USER), grant->user)) {
+        add(difference, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_USER_REVOKE_ROLE, &request.base);
+    }
+}
+
+/* Leaves only the access that both clusters grant. There are three cases. If the other cluster
+ * grants at least as much, or the running cluster lacks the permission or will lack the role, no
+ * call is needed. If it grants a part of READWRITE, granting that part replaces the own permission.
+ * Otherwise they have nothing in common, and the own one is revoked. */
+static void merge_permission(const struct difference *difference)
+{
+    Authpb__Permission *other =
+        difference->other != NULL ? difference->other->permission->permission : NULL;
+    const Strongroom__ControlPermission *own =
+        difference->own != NULL ? difference->own->permission : NULL;
+    if (own == NULL || !stays(difference, SR_CONTROL_KIND(ROLE), own->role) ||
+        (other != NULL && (other->permtype == own->permission->permtype ||
+                           other->permtype == AUTHPB__PERMISSION__TYPE__READWRITE))) {
+        if (other != NULL) {
+            list_only(difference);
+        }
+    } else if (other != NULL && own->permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE) {
+        Etcdserverpb__AuthRoleGrantPermissionRequest request =
+            ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+        request.name = own->role->name;
+        request.perm = other;
+        add(difference, MERGE_RESTRICT, "narrow to", SR_METHOD_AUTH_ROLE_GRANT_PERMISSION,
+            &request.base);
+    } else {
+        Etcdserverpb__AuthRoleRevokePermissionRequest request =
+            ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
+        struct difference revoked = *difference;
+        revoked.named = difference->own;
+        request.role = own->role->name;
+        request.key = own->permission->key;
+        request.range_end = own->permission->range_end;
+        add(&revoked, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_ROLE_REVOKE_PERMISSION,
+            &request.base);
+        if (other != NULL) {
+            add_without_call(difference, MERGE_LIST_ONLY, "new");
+        }
+    }
+}
+
+static void merge_rule(const struct difference *difference)
+{
+    const Strongroom__ControlRule *rule = difference->named->rule;
+    Strongroom__V1__RoleChangeRuleRequest request = STRONGROOM__V1__ROLE_CHANGE_RULE_REQUEST__INIT;
+    request.role = rule->role->name;
+    request.rule = rule->rule;
+    request.revoke = difference->other == NULL;
+    bool has_role = stays(difference, SR_CONTROL_KIND(ROLE), rule->role);
+    /* ERASE permits something, and REQUIRE_ATTRIBUTION demands something. So access narrows if the
+     * first is removed, or the second is added. */
+    bool narrows =
+        rule->rule->kind == (request.revoke ? STRONGROOM__V1__RULE__KIND__ERASE
+                                            : STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION);
+    if (has_role && narrows) {
+        add(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",
+            SR_METHOD_AUTH_ROLE_CHANGE_RULE, &request.base);
+    } else if (has_role || !request.revoke) {
+        list_only(difference);
+    }
+}
+
+/* ---- The policy ---- */
+
+static Strongroom__V1__PolicyApplyRequest settings_of(const Strongroom__ControlValue *value)
+{
+    Strongroom__V1__PolicyApplyRequest request = STRONGROOM__V1__POLICY_APPLY_REQUEST__INIT;
+    if (value != NULL) {
+        request.settings = value->policy->settings;
+        request.n_settings = value->policy->n_settings;
+    }
+    return request;
+}
+
+/* Appends each setting of @from that @other lacks, after @label. */
+static void append_missing(const Strongroom__V1__PolicyApplyRequest *from,
+                           const Strongroom__V1__PolicyApplyRequest *other, const char *label,
+                           struct sr_buf *text)
+{
+    for (size_t i = 0; i < from->n_settings; i++) {
+        const Strongroom__V1__PolicySetting *setting = from->settings[i];
+        bool is_found = false;
+        for (size_t k = 0; !is_found && k < other->n_settings; k++) {
+            is_found = strcmp(other->settings[k]->path, setting->path) == 0 &&
+                       strcmp(other->settings[k]->value, setting->value) == 0;
+        }
+        if (!is_found) {
+            append_name(text, label, sr_bytes_of(setting->path));
+            append_name(text, "=", sr_bytes_of(setting->value));
+        }
+    }
+}
+
+static bool are_same_settings(const Strongroom__V1__PolicyApplyRequest *a,
+                              const Strongroom__V1__PolicyApplyRequest *b)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf missing = {0};
+    append_missing(a, b, "", &missing);
+    append_missing(b, a, "", &missing);
+    return missing.size == 0;
+}
+
+/* Any policy may be requested, because the server makes one that weakens protection wait. The text
+ * has the settings that differ, so that the consent is to exactly this policy. */
+static void merge_policy(const struct difference *difference)
+{
+    Strongroom__V1__PolicyApplyRequest own = settings_of(difference->own);
+    Strongroom__V1__PolicyApplyRequest request = settings_of(difference->other);
+    Strongroom__V1__PendingAction action = SR_ACTION(POLICY, policy, &request);
+    const Strongroom__V1__PendingAction *pending = own_action(difference, &action);
+    if (difference->other == NULL) {
+        list_only(difference);
+    } else if (!are_same_settings(&own, &request) &&
+               (pending == NULL || !are_same_settings(pending->policy, &request))) {
+        struct sr_buf *text =
+            add(difference, MERGE_CONFIGURE, "apply", SR_METHOD_POLICY_APPLY, &request.base);
+        append_missing(&own, &request, " -", text);
+        append_missing(&request, &own, " +", text);
+    }
+}
+
+static void merge_hold(const struct difference *difference)
+{
+    Strongroom__V1__HoldRequest request = STRONGROOM__V1__HOLD_REQUEST__INIT;
+    Strongroom__V1__PendingAction release = SR_ACTION(RELEASE_HOLD, release_hold, &request);
+    request.subject = difference->named->hold->subject;
+    request.case_name = difference->named->hold->case_name;
+    request.reason = sr_unconst(REASON);
+    /* A release has to wait, so the hold will still block an erasure that followed it. The command
+     * must then report the merge as incomplete (merge_changes_follows_release). */
+    if (difference->other == NULL) {
+        sr_hold_set_put(&difference->changes->released, difference->named->hold);
+    }
+    if (difference->own == NULL) {
+        request.is_prefix = difference->named->hold->is_prefix;
+        request.allow_empty = true; /* its records may be only in the remainder */
+        char *reason = difference->named->hold->reason;
+        request.reason = reason[0] != 0 ? reason : request.reason;
+        add(difference, MERGE_PROTECT, "place", SR_METHOD_POLICY_HOLD, &request.base);
+    } else if (difference->other == NULL && own_action(difference, &release) == NULL) {
+        add(difference, MERGE_ERASE, "release", SR_METHOD_POLICY_RELEASE_HOLD, &request.base);
+    }
+}
+
+/* A row lacks the CA's revocation list, so the server cannot verify it. The IDs are therefore
+ * collected for the pending action that records the merge (decision 0211). A tombstone only shows
+ * that the other cluster's list was full, and reinstates nothing. */
+static void merge_revocation(const struct difference *difference)
+{
+    if (difference->other != NULL) {
+        uint64_t id = difference->other->revocation;
+        sr_buf_append(&difference->changes->revocations, &id, sizeof(id));
+        add_without_call(difference, MERGE_REVOKE, "add");
+    }
+}
+
+/* An attacker's cluster would have revoked the honest administrators, so their revocations are only
+ * listed. If the policy names no administrators, any identity may be one. */
+static void merge_revoked_identity(const struct difference *difference)
+{
+    const struct sr_policy *policy = &difference->changes->own_policy;
+    const Strongroom__V1__RevokedIdentity *revoked = difference->named->revoked_identity;
+    char reason[sizeof(REASON) + SR_ACTOR_BYTES_MAX + 32];
+    (void)snprintf(reason, sizeof(reason), REASON ", where %.*s revoked it", SR_ACTOR_BYTES_MAX,
+                   revoked->administrator);
+    Strongroom__V1__IdentityRequest request = STRONGROOM__V1__IDENTITY_REQUEST__INIT;
+    request.name = revoked->name;
+    request.reason = reason;
+    if (difference->own == NULL && policy->cluster.administrators_count > 0 &&
+        !sr_policy_lists_administrator(policy, revoked->name)) {
+        add(difference, MERGE_RESTRICT, "add", SR_METHOD_POLICY_REVOKE_IDENTITY, &request.base);
+    } else if (difference->own == NULL || difference->other == NULL) {
+        list_only(difference);
+    }
+}
+
+/* Whether the other cluster has purged @key, and the running one has not. */
+static bool has_newer_purge(const struct difference *difference, struct sr_bytes key)
+{
+    const struct sr_control_index *newer = &difference->changes->newer;
+    uint8_t id[SR_CONTROL_KEY_ID_BYTES];
+    sr_control_key_id(key, id);
+    for (size_t i = 0; i < newer->count; i++) {
+        const Strongroom__ControlValue *value = newer->rows[i].id[0] == SR_CONTROL_KIND(PURGE)
+                                                    ? value_of(difference, &newer->rows[i])
+                                                    : NULL;
+        if (value != NULL && memcmp(value->purge->key_id.data, id, sizeof(id)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the other cluster has carried out the own @action. That leaves a tombstone, just as a
+ * cancellation does, so only its effect distinguishes them. The merge does not cancel such an
+ * action. The effect is recognized only for a policy, the release of a hold, and a purge. An action
+ * of any other kind is canceled. */
+static bool was_carried_out(const struct difference *difference,
+                            const Strongroom__V1__PendingAction *action)
+{
+    const struct sr_control_index *newer = &difference->changes->newer;
+    if (action->kind_case == SR_ACTION_KIND(POLICY)) {
+        Strongroom__V1__PolicyApplyRequest applied = settings_of(
+            value_of(difference, find_named(newer, SR_CONTROL_KIND(POLICY), sr_bytes_of(""))));
+        return are_same_settings(action->policy, &applied);
+    }
+    if (action->kind_case == SR_ACTION_KIND(RELEASE_HOLD)) {
+        uint8_t id[SR_CONTROL_ID_BYTES];
+        sr_control_hold_id(action->release_hold->subject, action->release_hold->case_name, id);
+        const struct sr_control_row *hold = sr_control_index_find(newer, id);
+        return hold != NULL && !has_value(hold);
+    }
+    return action->kind_case == SR_ACTION_KIND(PURGE) &&
+           has_newer_purge(difference, sr_bytes_from(action->purge->key));
+}
+
+static void merge_pending(const struct difference *difference)
+{
+    const Strongroom__V1__PendingAction *action = difference->named->pending;
+    Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
+    request.id = action->id;
+    request.reason = sr_unconst(REASON);
+    if (difference->other != NULL) {
+        list_only(difference);
+    } else if (!was_carried_out(difference, action)) {
+        add(difference, MERGE_PROTECT, "cancel", SR_METHOD_POLICY_CANCEL, &request.base);
+    }
+}
+
+/* ---- Erasures ---- */
+
+/* A subject (a person) is hidden from the request for its erasure until the grace period ends. Both
+ * that end and a cancellation leave a tombstone. Only the first also leaves an erasure row, and a
+ * cancellation here would then undo an erasure. */
+static void merge_hidden(const struct difference *difference)
+{
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = difference->named->hidden->request->subject;
+    request.reason = sr_unconst(REASON);
+    if (difference->own == NULL) {
+        char *reason = difference->named->hidden->request->reason;
+        request.reason = reason[0] != 0 ? reason : request.reason;
+        add(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
+    } else if (difference->other == NULL &&
+               find_sibling(&difference->changes->newer, SR_CONTROL_KIND(ERASURE),
+                            difference->row) == NULL) {
+        add(difference, MERGE_PROTECT, "cancel", SR_METHOD_ERASURE_CANCEL, &request.base);
+    }
+}
+
+/* Notes the ID of a subject that the other cluster has erased. Its row has no name, so the caller
+ * must resolve it. The own row of a merged erasure is a `hidden` one. Without the comparison of
+ * stamps, a repeated merge would request an erasure again that an administrator has canceled
+ * since. */
+static void note_erasure(struct merge_changes *changes, const struct sr_control_row *row)
+{
+    const struct sr_control_row *own = find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
+    bool is_decided =
+        has_value(own) || (own != NULL && sr_control_stamp_compare(own->stamp, row->stamp) > 0);
+    if (has_value(row) && !is_decided &&
+        !has_value(find_sibling(&changes->newer, SR_CONTROL_KIND(HIDDEN), row))) {
+        sr_buf_append(&changes->erased_ids, row->id + 1, SR_CONTROL_ID_BYTES - 1);
+    }
+}
+
+/* Counts an erasure, or a request for one, whose subject pattern the own policy lacks. The running
+ * cluster could neither find nor erase that subject, so the merge must not be reported as
+ * finished. */
+static int check_pattern(struct merge_changes *changes, const struct sr_control_row *row,
+                         struct sr_err *err)
+{
+    bool is_hidden = row->id[0] == SR_CONTROL_KIND(HIDDEN);
+    if (!has_value(row) || (!is_hidden && row->id[0] != SR_CONTROL_KIND(ERASURE))) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_value_unpack(row, &arena, &value, err));
+    changes->without_pattern += !sr_policy_lists(
+        changes->own_policy.erasure.subjects, changes->own_policy.erasure.subjects_count,
+        is_hidden ? value->hidden->pattern : value->erasure->pattern);
+    return SR_OK;
+}
+
+bool merge_changes_follows_release(const struct merge_changes *changes,
+                                   const struct merge_change *change)
+{
+    const Strongroom__V1__EraseRequest *request = (const void *)change->request;
+    return change->request->descriptor == &strongroom__v1__erase_request__descriptor &&
+           sr_hold_set_protects(changes->released, sr_bytes_from(request->subject));
+}
+
+/* Callers of add can extend a text, so the terminating 0 is appended only at the end. */
+static void terminate_texts(struct merge_changes *changes, size_t from_bytes)
+{
+    struct merge_change *list = (void *)changes->list.data;
+    for (size_t i = from_bytes / sizeof(*list); i < changes->list.size / sizeof(*list); i++) {
+        sr_buf_append_u8(&list[i].text, 0);
+    }
+}
+
+/* A completed erasure is merged as a request, so that it gets a grace period in this cluster
+ * too. */
+void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject)
+{
+    Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
+    Strongroom__ControlHidden hidden = STRONGROOM__CONTROL_HIDDEN__INIT;
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &hidden);
+    request.subject = sr_binary_from(subject);
+    hidden.request = &request;
+    struct difference difference = {
+        .changes = changes,
+        .row = find_named(&changes->newer, SR_CONTROL_KIND(ERASURE), subject),
+        .other = &value,
+        .named = &value};
+    size_t before = changes->list.size;
+    if (difference.row != NULL) {
+        merge_hidden(&difference);
+    }
+    terminate_texts(changes, before);
+}
+
+/* ---- All rows ---- */
+
+static void translate(const struct difference *difference)
+{
+    switch (difference->named->kind_case) {
+    case SR_CONTROL_KIND(AUTHENTICATION):
+        merge_authentication(difference);
+        break;
+    case SR_CONTROL_KIND(USER):
+    case SR_CONTROL_KIND(ROLE):
+        merge_principal(difference);
+        break;
+    case SR_CONTROL_KIND(PASSWORD):
+        merge_password(difference);
+        break;
+    case SR_CONTROL_KIND(GRANT):
+        merge_grant(difference);
+        break;
+    case SR_CONTROL_KIND(PERMISSION):
+        merge_permission(difference);
+        break;
+    case SR_CONTROL_KIND(RULE):
+        merge_rule(difference);
+        break;
+    case SR_CONTROL_KIND(POLICY):
+        merge_policy(difference);
+        break;
+    case SR_CONTROL_KIND(HOLD):
+        merge_hold(difference);
+        break;
+    case SR_CONTROL_KIND(REVOCATION):
+        merge_revocation(difference);
+        break;
+    case SR_CONTROL_KIND(REVOKED_IDENTITY):
+        merge_revoked_identity(difference);
+        break;
+    case SR_CONTROL_KIND(PENDING):
+        merge_pending(difference);
+        break;
+    case SR_CONTROL_KIND(HIDDEN):
+        merge_hidden(difference);
+        break;
+    default:
+        list_only(difference);
+        break;
+    }
+}
+
+static int compare_row(struct merge_changes *changes, const struct sr_control_row *row,
+                       struct sr_err *err)
+{
+    const struct sr_control_row *own = sr_control_index_find(&changes->own, row->id);
+    /* A person can return and be erased again. Both rows have equal values, so the comparison below
+     * would skip the second erasure. */
+    if (row->id[0] == SR_CONTROL_KIND(ERASURE)) {
+        note_erasure(changes, row);
+        return SR_OK;
+    }
+    if (has_value(own) ? sr_bytes_equal(own->value, row->value) : !has_value(row)) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *own_value = NULL, *other_value = NULL;
+    if (has_value(own)) {
+        SR_TRY(sr_control_value_unpack(own, &arena, &own_value, err));
+    }
+    if (has_value(row)) {
+        SR_TRY(sr_control_value_unpack(row, &arena, &other_value, err));
+    }
+    sr_check(own_value != NULL || other_value != NULL);
+    translate(&(struct difference){.changes = changes,
+                                   .arena = &arena,
+                                   .row = row,
+                                   .own = own_value,
+                                   .other = other_value,
+                                   .named = other_value != NULL ? other_value : own_value});
+    return SR_OK;
+}
+
+int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struct sr_bytes other,
+                       const char *caller, struct sr_err *err)
+{
+    sr_control_newer(own, other, &changes->newer_rows);
+    changes->caller = caller;
+    changes->own = sr_control_index_of(own);
+    changes->newer = sr_control_index_of(sr_buf_bytes(&changes->newer_rows));
+    (void)sr_control_later_policy(own, &(struct sr_control_stamp){0}, &changes->own_policy);
+    for (size_t i = 0; i < changes->newer.count; i++) {
+        SR_TRY(check_pattern(changes, &changes->newer.rows[i], err));
+        SR_TRY(compare_row(changes, &changes->newer.rows[i], err));
+    }
+    terminate_texts(changes, 0);
+    return SR_OK;
+}
+
+const struct merge_change *merge_changes_at(const struct merge_changes *changes, size_t index)
+{
+    const struct merge_change *list = (const void *)changes->list.data;
+    return index < changes->list.size / sizeof(*list) ? &list[index] : NULL;
+}
+
+void merge_changes_close(struct merge_changes *changes)
+{
+    struct merge_change *list = (void *)changes->list.data;
+    for (size_t i = 0; i < changes->list.size / sizeof(*list); i++) {
+        sr_message_free(list[i].request);
+        sr_buf_close(&list[i].text);
+    }
+    sr_control_index_close(&changes->own);
+    sr_control_index_close(&changes->newer);
+    sr_policy_close(&changes->own_policy);
+    sr_hold_set_unref(changes->released);
+    sr_buf_close(&changes->list);
+    sr_buf_close(&changes->erased_ids);
+    sr_buf_close(&changes->revocations);
+    sr_buf_wipe(&changes->newer_rows);
+}

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Determines which operation names an audit entry can have. A filter with a misspelled name would
+ * match nothing, which looks like proof that nothing happened, so such a filter is an error.
+ *
+ * An entry is named after a method (proto/methods.h), after a command (proto/command.proto), or
+ * after one of the events below.
+ */
+#include <string.h>
+
+#include "cli/audit/audit_log.h"
+#include "proto/command.h"
+#include "proto/methods.h"
+
+/* Operations that are named after neither a method nor a command. */
+static const char events[] =
+    "repeated,import,restore,restore.delete,restore.merge,audit.replace,auth.policy,"
+    "audit.left_out,keys.destroy,keys.failed,node.attach,node.certificates,node.detach,"
+    "node.promotion_denied,node.unseal,node.unseal_failed,pending.expire,pending.finish,"
+    "pending.request";
+
+/* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
+static const char unrecorded[] =
+    "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
+    "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
+    "policy.elapse,policy.advance_index";
+
+/* Removes the first name from the comma-separated @list, which is NULL after the last. */
+static struct sr_bytes take_name(const char **list)
+{
+    struct sr_bytes name = {(const uint8_t *)*list, strcspn(*list, ",")};
+    *list = name.data[name.size] == 0 ? NULL : *list + name.size + 1;
+    return name;
+}
+
+/* Whether @wanted is @operation or its group. */
+static bool selects(struct sr_bytes wanted, struct sr_bytes operation)
+{
+    if (operation.size > wanted.size && operation.data[wanted.size] == '.') {
+        operation.size = wanted.size;
+    }
+    return sr_bytes_equal(operation, wanted);
+}
+
+bool audit_operations_match(const char *wanted, struct sr_bytes operation)
+{
+    bool matches = false;
+    while (!matches && wanted != NULL) {
+        matches = selects(take_name(&wanted), operation);
+    }
+    return matches;
+}
+
+static bool selects_any(struct sr_bytes wanted, const char *operations)
+{
+    bool matches = false;
+    while (!matches && operations != NULL) {
+        matches = selects(wanted, take_name(&operations));
+    }
+    return matches;
+}
+
+/* Whether @wanted selects a method. Some methods have entries only for rejected calls, and those
+ * count only with @only_denied. */
+static bool selects_method(struct sr_bytes wanted, bool only_denied)
+{
+    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
+        const struct sr_method *method = &sr_methods[i];
+        if ((only_denied || method->audit != SR_AUDITED_IF_REJECTED) &&
+            selects(wanted, sr_bytes_of(method->audit_name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether @name is a path through the oneof fields of @message, as in sr_audit_describe_choice. */
+static bool is_choice(const ProtobufCMessageDescriptor *message, struct sr_bytes name)
+{
+    for (unsigned i = 0; i < message->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->fields[i];
+        size_t size = strlen(field->name);
+        if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
+            selects(sr_bytes_of(field->name), name)) {
+            return size == name.size ||
+                   (message == &strongroom__command__descriptor &&
+                    is_choice(field->descriptor,
+                              (struct sr_bytes){name.data + size + 1, name.size - size - 1}));
+        }
+    }
+    return false;
+}
+
+bool audit_operations_exist(const char *wanted, bool only_denied)
+{
+    bool exist = true;
+    while (exist && wanted != NULL) {
+        struct sr_bytes name = take_name(&wanted);
+        exist = selects_any(name, events) || selects_method(name, only_denied) ||
+                (is_choice(&strongroom__command__descriptor, name) &&
+                 !audit_operations_match(unrecorded, name));
+    }
+    return exist;
+}
+
+bool audit_operations_include_reads(const char *wanted)
+{
+    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
+        const struct sr_method *method = &sr_methods[i];
+        if ((method->audit == SR_AUDITED_BY_KEYS || method->audit == SR_AUDITED_BY_HANDLER) &&
+            audit_operations_match(wanted, sr_bytes_of(method->audit_name))) {
+            return true;
+        }
+    }
+    return false;
+}

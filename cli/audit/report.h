@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The sections of the compliance report (decision 0228). Each has a function that queries the
+ * cluster and fills a JSON object (docs/compliance.md), from which alone the page is rendered.
+ *
+ * A section has a conclusion, findings, and tables. Its result is "not verifiable" until it calls
+ * report_prove, so a section that returns early cannot pass. A finding that is not met or not
+ * verifiable overrides any proof, and needs a remedy. Main thread only.
+ */
+#ifndef SR_CLI_AUDIT_REPORT_H
+#define SR_CLI_AUDIT_REPORT_H
+
+#include "cli/audit/coverage.h"
+#include "cli/rpc/members.h"
+#include "proto/encryption.pb-c.h"
+#include "proto/message.h"
+#include "storage/policy/policy.h"
+
+/* A table of audit entries keeps at most this many, the newest. */
+#define REPORT_ENTRIES_MAX 1000
+#define REPORT_DAY_MS      86400000LL
+
+enum report_topic {
+    REPORT_TOPIC_RECORD,
+    REPORT_TOPIC_POLICY,
+    REPORT_TOPIC_AUDIT_POLICY,
+    REPORT_TOPIC_LOGINS,
+    REPORT_TOPIC_DROPPED,
+    REPORT_TOPIC_NODE_KEYS,
+    REPORT_TOPIC_BACKUP_SECRET,
+    REPORT_TOPIC_ERASURES,
+    REPORT_TOPIC_ACCESS,
+    REPORT_TOPIC_WIDENINGS,
+    REPORT_TOPIC_EMERGENCIES,
+    REPORT_TOPIC_EARLY_REMOVALS,
+    REPORT_TOPIC_COUNT
+};
+
+/* In order of severity. A note only limits what its section claims. */
+enum report_result {
+    REPORT_NOTE,
+    REPORT_PROVED,
+    REPORT_NOT_VERIFIABLE,
+    REPORT_NOT_MET,
+    REPORT_RESULT_COUNT
+};
+
+#define REMEDY_START_MEMBER  "Start or replace that member; see `strongroom status`."
+#define REMEDY_REGAIN_QUORUM "Bring back a quorum of the voters; see `strongroom status`."
+
+/* The audit entries of one topic in the period. */
+struct report_entries {
+    json_t *rows;   /* the newest */
+    uint64_t count; /* including rows that were dropped */
+    uint64_t rejected_count;
+    /* The rest is about the entries that took effect; for failed logins, about all. */
+    uint64_t effective_count;
+    uint64_t last_ms;
+    json_t *actors;   /* a set of names */
+    json_t *subjects; /* likewise: the first key or prefix of each entry */
+};
+
+/* The parts of the policy on which a section's claim about the past depends. */
+enum report_setting {
+    REPORT_SETTING_PROTECTION,
+    REPORT_SETTING_RETENTION,
+    REPORT_SETTING_REVIEW, /* the administrators, their keys, and the grace period */
+    REPORT_SETTING_COUNT
+};
+
+/* The changes of one such part, from the start of the period until now. */
+struct report_changes {
+    uint64_t last_ms;     /* 0: there is none */
+    json_t *actors;       /* a set of names */
+    json_t *weakenings;   /* likewise: "PATH: OLD -> NEW", only within the period */
+    bool follows_removal; /* one is later than an erasure or a purge of the period */
+};
+
+/* What spans several audit entries. The report owns the JSON objects. */
+struct report_history {
+    struct report_changes changes[REPORT_SETTING_COUNT];
+    /* Its keys are the subjects whose last request for erasure a hold has canceled, at any time. */
+    json_t *canceled_by_holds;
+
+    /* Sets of names, about the period. */
+    json_t *earlier_emergencies; /* open at its start; see report_name_emergency */
+    json_t *canceled;            /* subjects whose erasure was canceled */
+    json_t *empty_erasures;      /* erased subjects that are not known to have had a record */
+    json_t *unmarked_purges;     /* purged keys without retained_until */
+
+    /* Used only while the log is read. */
+    json_t *requesters;       /* a set of names for each hidden subject */
+    json_t *confirmers;       /* a set of names for the ID of each decided purge */
+    json_t *open_emergencies; /* a count for each name */
+    uint64_t cancellation_number, cancellation_ms; /* of the last entry erasure.cancel */
+    bool has_removal;                              /* within the period */
+};
+
+struct report {
+    struct sr_remote *remote;
+    struct audit_query query; /* the time and record from the options */
+    const char *key_service;  /* from --key-service, or NULL */
+    uint64_t now_ms;
+    json_t *temporaries; /* owns the phrases and the sets of names */
+
+    /* What is read once, before the first section. Each error has SR_OK after a success. */
+    const Members *members;
+    struct sr_remote *nodes; /* one for each member */
+    struct audit_log log;
+    struct sr_err log_err;
+    struct audit_coverage coverage;
+    struct report_entries found[REPORT_TOPIC_COUNT];
+    struct report_history history;
+    const Strongroom__V1__PolicyState *policy_state;
+    struct sr_policy policy;
+    struct sr_err policy_err;
+    const Strongroom__V1__DescribeAccessResponse *access;
+    struct sr_err access_err;
+
+    json_t *section;           /* the section that is being built */
+    enum report_result result; /* of its most severe finding so far */
+};
+
+/* ---- report_section.c ---- */
+
+/* Starts the next section, which the caller owns. */
+json_t *report_begin_section(struct report *report, const char *id, const char *question);
+/* Completes the section, and returns its result, which is never REPORT_NOTE. */
+enum report_result report_end_section(struct report *report);
+/* Appends sentences to the conclusion, which the summary shows. */
+void report_conclude(struct report *report, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Adds a finding of one or two sentences. @remedy is NULL exactly for a note or a proof. */
+void report_add_finding(struct report *report, enum report_result result, const char *remedy,
+                        const char *format, ...) __attribute__((format(printf, 4, 5)));
+#define report_note(report, ...)  report_add_finding(report, REPORT_NOTE, NULL, __VA_ARGS__)
+#define report_prove(report, ...) report_add_finding(report, REPORT_PROVED, NULL, __VA_ARGS__)
+#define report_not_met(report, remedy, ...)                                                        \
+    report_add_finding(report, REPORT_NOT_MET, remedy, __VA_ARGS__)
+#define report_not_verifiable(report, remedy, ...)                                                 \
+    report_add_finding(report, REPORT_NOT_VERIFIABLE, remedy, __VA_ARGS__)
+/* Returns whether @err has SR_OK. Otherwise adds a finding for the failed request. */
+bool report_check_request(struct report *report, const struct sr_err *err);
+/* Adds a table and the shell @command that reproduces it. Returns its rows, borrowed. */
+json_t *report_add_table(struct report *report, const char *title, const char *command);
+/* Adds a row, built as by json_pack. Its keys are the columns. */
+void report_add_row(json_t *rows, const char *format, ...);
+/* Takes ownership of @item, and appends it unless @list has an equal one. */
+void report_add_unique(json_t *list, json_t *item);
+/* Return new cell values. Invalid UTF-8 is escaped as by text_escape; the time 0 is null. */
+json_t *report_json_bytes(const void *data, size_t size);
+json_t *report_json_text(const char *text);
+json_t *report_json_texts(char *const *texts, size_t count);
+json_t *report_json_time(uint64_t ms);
+/* Calls @method as sr_remote_call does; a NULL @request is empty. On failure, adds a finding and
+ * returns NULL. */
+const void *report_call(struct report *report, enum sr_method_id method,
+                        const ProtobufCMessage *request);
+/* The same, for the member at @index. A member that has failed is not called again. */
+const void *report_call_member(struct report *report, size_t index, enum sr_method_id method,
+                               const ProtobufCMessage *request);
+
+/* ---- report_phrases.c: the results belong to @report ---- */
+
+/* "1 erasure", "2 erasures". */
+const char *report_count(struct report *report, uint64_t count, const char *noun);
+/* "2026-01-31 12:00 UTC", from milliseconds since 1970. */
+const char *report_date(struct report *report, uint64_t ms);
+/* "8 years", "30 days", "1.5 s". */
+const char *report_period(struct report *report, uint64_t ms);
+/* Returns an empty set of names. It keeps the first REPORT_ENTRIES_MAX that are added. */
+json_t *report_new_names(struct report *report);
+void report_add_name(json_t *names, struct sr_bytes name);
+/* "ann, bob, and 12 more", or "none". */
+const char *report_names(struct report *report, json_t *names);
+
+/* ---- report_entry.c ---- */
+
+/* @operations is a list, as for audit_operations_match. */
+bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
+/* Whether the detail of @entry has the field @name. */
+bool report_entry_has(const struct sr_audit_entry *entry, const char *name);
+/* Whether @entry carries out an erasure or a purge, and does not only request or cancel one. */
+bool report_entry_removes_records(const struct sr_audit_entry *entry);
+/* Adds the requester of a pending action, and the caller as proto/author.h names it. */
+void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names);
+/* Returns the first key or prefix of @entry, borrowed. It is empty if there is none. */
+struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry);
+
+/* ---- report_history.c ---- */
+
+#define REPORT_HISTORY_OPERATIONS "policy,pending,erasure"
+
+void report_reset_history(struct report *report);
+/* Updates report->history with the next entry of the log. */
+void report_follow_entry(struct report *report, const struct sr_audit_entry *entry);
+/* Adds the identities that requested or decided the removal which @entry carries out, if any. Call
+ * it before report_follow_entry, which forgets them. */
+void report_add_earlier_actors(const struct report *report, const struct sr_audit_entry *entry,
+                               json_t *names);
+/* Concludes with the changes of @setting, if it has any. @what names it, in the plural. */
+void report_summarize_changes(struct report *report, enum report_setting setting, const char *what);
+/* Writes "SUBJECT by ADMINISTRATOR" to the empty @out, and returns its bytes. */
+struct sr_bytes report_name_emergency(struct sr_bytes administrator, struct sr_bytes subject,
+                                      struct sr_buf *out);
+
+/* ---- report_entries.c ---- */
+
+/* Verifies the audit log on all members, and collects the entries of all topics. */
+void report_read_audit(struct report *report);
+/* Adds a finding for each way in which the audit log does not cover the requested period. Returns
+ * whether the log was read, without which the counts of the topics mean nothing. */
+bool report_check_audit_coverage(struct report *report);
+/* Adds a finding with @result if the requested period has @gap, and returns whether it has. */
+bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result);
+/* Adds the table of @topic. */
+void report_add_audit_entries(struct report *report, enum report_topic topic);
+/* Concludes with the number of effective entries of @topic, each a @noun, their actors, and the
+ * date of the last. Does nothing if the log was not read. */
+void report_summarize_entries(struct report *report, enum report_topic topic, const char *noun);
+
+/* ---- report_encryption.c ---- */
+
+/* Returns the keys of the member at @index, like report_call_member. @locates as in KeyListRequest.
+ */
+const Strongroom__V1__KeyListResponse *report_list_keys(struct report *report, size_t index,
+                                                        bool locates);
+
+/* ---- The sections, in the order of the report ---- */
+
+void report_permissions(struct report *report);
+void report_record_access(struct report *report);
+void report_emergencies(struct report *report);
+void report_grants(struct report *report);
+void report_privileges(struct report *report);
+void report_logins(struct report *report);
+void report_audit_log(struct report *report);
+void report_retention(struct report *report);
+void report_erasure(struct report *report);
+void report_encryption(struct report *report);
+void report_key_rotation(struct report *report);
+void report_tls(struct report *report);
+void report_restore_tests(struct report *report);
+void report_zones(struct report *report);
+void report_standbys(struct report *report);
+
+#endif

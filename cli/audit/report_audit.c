@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the report sections on the audit log itself, on the access to a record, and on logins.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "cli/audit/report.h"
+#include "proto/subject.h"
+
+static void check_moved(struct report *report)
+{
+    const struct audit_log *log = &report->log;
+    char time[SR_RFC3339_CHARS];
+    for (size_t i = 0; i < json_array_size(log->lost); i++) {
+        report_not_met(report,
+                       "Copy the missing segments from another target (docs/operations/audit.md).",
+                       "%s.", json_string_value(json_array_get(log->lost, i)));
+    }
+    if (audit_log_unchecked(log) != NULL) {
+        report_not_verifiable(report,
+                              "Make the backup targets readable, and wait for the next check.",
+                              "The moved entries are not verified: %s.", audit_log_unchecked(log));
+    } else if (json_array_size(log->lost) == 0 &&
+               sr_audit_checkpoint_omits_moved(&log->copies[0]->checkpoint)) {
+        report_prove(report, "No moved entry was missing at the last check, at %s.",
+                     sr_rfc3339_text(log->checked_ms, time));
+    }
+}
+
+void report_audit_log(struct report *report)
+{
+    const struct audit_log *log = &report->log;
+    char time[SR_RFC3339_CHARS];
+    if (!report_check_audit_coverage(report)) {
+        report_conclude(report, report->log_err.status == SR_CORRUPT ? "No." : "Unknown.");
+        return;
+    }
+    bool is_partial = false;
+    for (size_t i = 0; i < log->count; i++) {
+        is_partial |= log->copies[i]->is_partial;
+    }
+    report_prove(
+        report,
+        is_partial
+            ? "The copies below have the same hash chain since %s. Only the blocks that the index "
+              "selected were verified: to verify all, use --full-scan or the command below."
+            : "The hash chain is intact since %s in each copy below, and the copies agree. To also "
+              "compare it with the backups, add --manifests to the command.",
+        sr_rfc3339_text(report->coverage.first_ms, time));
+    report_conclude(
+        report, "%zu of %s have the same hash chain, from %s up to entry %" PRIu64 ". %s",
+        log->count, report_count(report, report->members->n_members, "member"),
+        report_date(report, report->coverage.first_ms), log->copies[0]->checkpoint.head.number,
+        is_partial ? "Only the blocks that this report uses were verified."
+                   : "Every block on them was verified.");
+    check_moved(report);
+    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
+        report_not_verifiable(report, REMEDY_START_MEMBER, "Not verified: %s",
+                              json_string_value(json_array_get(log->unreachable, i)));
+    }
+    json_t *rows = report_add_table(report, "Copies", "strongroom audit verify");
+    for (size_t i = 0; i < log->count; i++) {
+        const struct sr_audit_checkpoint *checkpoint = &log->copies[i]->checkpoint;
+        char head[SR_AUDIT_LINK_CHARS];
+        char signer[SR_FINGERPRINT_CHARS + 1];
+        sr_fingerprint(checkpoint->signer, signer);
+        report_add_row(rows, "{so sI ss ss}", "source", report_json_text(log->copies[i]->name),
+                       "first", (json_int_t)checkpoint->prune_record.base.number + 1, "head",
+                       sr_audit_link_text(&checkpoint->head, head), "signed_by", signer);
+    }
+    report_add_row(
+        report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
+        "reads_recorded_below", json_object_get(log->policy, "read_prefixes"), "kept_for_days",
+        json_integer_value(json_object_get(log->policy, "retention_ms")) / REPORT_DAY_MS);
+    report_add_audit_entries(report, REPORT_TOPIC_POLICY);
+    report_add_audit_entries(report, REPORT_TOPIC_AUDIT_POLICY);
+}
+
+/* Whether @key, which is not empty, ends with a slash, or is a subject without its last slash. */
+static bool looks_like_prefix(const struct sr_policy *policy, const char *key)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf prefix = {0};
+    sr_buf_append_text(&prefix, key);
+    sr_buf_append_u8(&prefix, '/');
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        if (sr_subject_size(policy->erasure.subjects[i], sr_buf_bytes(&prefix)) == prefix.size) {
+            return true;
+        }
+    }
+    return key[strlen(key) - 1] == '/';
+}
+
+void report_record_access(struct report *report)
+{
+    const char *key = report->query.key;
+    (void)report_check_audit_coverage(report);
+    (void)report_check_gap(report, AUDIT_GAP_READS, REPORT_NOT_MET);
+    (void)report_check_gap(report, AUDIT_GAP_WATCHERS, REPORT_NOT_VERIFIABLE);
+    if (!report->query.is_prefix && looks_like_prefix(&report->policy, key)) {
+        report_not_verifiable(report, "Use --prefix instead of --record.",
+                              "The records below %s were not searched.", key);
+    }
+    if (report->result == REPORT_NOTE) {
+        report_prove(report,
+                     "Reads and writes of %s are recorded. Watchers from before the period "
+                     "are listed too, because they may still have been open.",
+                     key);
+    }
+    (void)report_check_gap(report, AUDIT_GAP_COUNTED, REPORT_NOTE);
+    (void)report_check_gap(report, AUDIT_GAP_TRUNCATED, REPORT_NOTE);
+    const struct report_entries *calls = &report->found[REPORT_TOPIC_RECORD];
+    if (report->log_err.status == SR_OK) {
+        report_conclude(report, "%s %s:", report->query.is_prefix ? "The prefix" : "Only the key",
+                        key);
+        report_summarize_entries(report, REPORT_TOPIC_RECORD, "successful call");
+        report_conclude(report, "Rejected calls: %" PRIu64 ".", calls->rejected_count);
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_RECORD);
+}
+
+void report_logins(struct report *report)
+{
+    if (report_check_audit_coverage(report)) {
+        report_prove(report, "The verified audit log was searched for rejected passwords.");
+        report_note(report, "A failed TLS handshake has no audit entry.");
+    }
+    report_summarize_entries(report, REPORT_TOPIC_LOGINS, "failed login");
+    report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
+    if (report_check_gap(report, AUDIT_GAP_COUNTED, REPORT_NOT_MET)) {
+        report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
+    }
+}

@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the audit log for the compliance report. One pass verifies the log, and sorts the entries
+ * of the period into topics. A table keeps only the newest entries of its topic, but the counts
+ * include all.
+ */
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "cli/audit/report.h"
+
+#define READ_ATTEMPTS 5
+
+/* Whether @entry reads or writes its keys, unlike a grant or a hold, which only names them. */
+static bool uses_records(const struct sr_audit_entry *entry)
+{
+    const struct audit_query any_use = {
+        .key = "", .is_prefix = true, .reads = true, .writes = true};
+    return audit_query_matches(&any_use, entry);
+}
+
+static const struct {
+    const char *title;
+    struct audit_query query;
+    const char *detail; /* if set, only entries with this field belong to the topic */
+    /* Whether a successful entry counts in a conclusion. NULL: each does. */
+    bool (*is_effective)(const struct sr_audit_entry *entry);
+} topics[REPORT_TOPIC_COUNT] = {
+    [REPORT_TOPIC_RECORD] = {.title = "Calls", .is_effective = uses_records},
+    [REPORT_TOPIC_POLICY] = {.title = "Changes of the policy, and pending actions",
+                             .query = {.operation = "policy,pending,index.create,index.drop"}},
+    [REPORT_TOPIC_AUDIT_POLICY] = {.title = "Changes of the audit policy",
+                                   .query = {.operation = "audit.replace"}},
+    [REPORT_TOPIC_LOGINS] = {.title = "Failed logins",
+                             .query = {.operation = "auth.login", .only_denied = true}},
+    [REPORT_TOPIC_DROPPED] = {.title = "Denials that were only counted",
+                              .query = {.operation = "audit.left_out"}},
+    [REPORT_TOPIC_NODE_KEYS] = {.title = "Key rotations, including denied requests",
+                                .query = {.operation = "keys"}},
+    [REPORT_TOPIC_BACKUP_SECRET] = {.title = "Backup secret rotations",
+                                    .query = {.operation = "backup.rotate_secret"}},
+    [REPORT_TOPIC_ERASURES] = {.title = "Erasures",
+                               .query = {.operation = "erasure"},
+                               .is_effective = report_entry_removes_records},
+    [REPORT_TOPIC_ACCESS] =
+        {.title = "Changes of access, and copies of all records",
+         .query = {.operation =
+                       "auth.enable,auth.disable,auth.user_grant,auth.user_revoke,"
+                       "auth.user_delete,auth.user_password,auth.role_grant,auth.role_revoke,"
+                       "auth.role_rule,auth.role_delete,cluster.add,cluster.remove,"
+                       "maintenance.snapshot"}},
+    [REPORT_TOPIC_WIDENINGS] =
+        {.title = "Widened grants",
+         .query = {.operation = "auth.disable,auth.user_add,auth.user_password,auth.user_grant,"
+                                "auth.user_revoke,auth.role_grant,auth.role_rule,auth.role_delete"},
+         .detail = "widens"},
+    [REPORT_TOPIC_EMERGENCIES] = {.title = "Emergency accesses, including denied requests",
+                                  .query = {.operation = "policy.open_emergency"}},
+    [REPORT_TOPIC_EARLY_REMOVALS] =
+        {.title = "Erasures and purges before the end of the retention, including requests",
+         .query = {.operation = "erasure,policy.purge,pending"},
+         .detail = "retained_until",
+         .is_effective = report_entry_removes_records},
+};
+
+static struct audit_query query_of(const struct report *report, enum report_topic topic)
+{
+    struct audit_query query = topic == REPORT_TOPIC_RECORD ? report->query : topics[topic].query;
+    query.since_ms = report->query.since_ms;
+    query.until_ms = report->query.until_ms;
+    return query;
+}
+
+static void add_entry(struct report *report, enum report_topic topic,
+                      const struct sr_audit_entry *entry)
+{
+    struct report_entries *found = &report->found[topic];
+    if (++found->count > REPORT_ENTRIES_MAX) {
+        json_array_remove(found->rows, 0);
+    }
+    json_array_append_new(found->rows, audit_entry_json(entry));
+    struct sr_bytes outcome = entry->fields[SR_AUDIT_OUTCOME];
+    bool has_succeeded = sr_bytes_equal(outcome, sr_bytes_of("ok")) ||
+                         sr_bytes_equal(outcome, sr_bytes_of("admitted"));
+    found->rejected_count += !has_succeeded;
+    if ((has_succeeded || topics[topic].query.only_denied) &&
+        (topics[topic].is_effective == NULL || topics[topic].is_effective(entry))) {
+        found->effective_count++;
+        found->last_ms = entry->time_ms;
+        report_add_earlier_actors(report, entry, found->actors);
+        report_entry_add_actors(entry, found->actors);
+        report_add_name(found->subjects, report_entry_subject(entry));
+    }
+}
+
+static void classify_entry(void *arg, const struct sr_audit_entry *entry)
+{
+    struct report *report = arg;
+    for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
+        struct audit_query query = query_of(report, topic);
+        if ((query.key != NULL || query.operation != NULL) && audit_query_matches(&query, entry) &&
+            (topics[topic].detail == NULL || report_entry_has(entry, topics[topic].detail))) {
+            add_entry(report, topic, entry);
+        }
+    }
+    report_follow_entry(report, entry);
+}
+
+/* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */
+static int read_log(struct report *report)
+{
+    audit_log_close(&report->log);
+    report->log = (struct audit_log){.scans_all = report->log.scans_all};
+    report->coverage = (struct audit_coverage){.query = &report->query};
+    for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
+        json_decref(report->found[i].rows);
+        report->found[i] = (struct report_entries){.rows = json_array(),
+                                                   .actors = report_new_names(report),
+                                                   .subjects = report_new_names(report)};
+        struct audit_query query = query_of(report, i);
+        if (query.key != NULL || query.operation != NULL) {
+            audit_log_select(&report->log, &query);
+        }
+    }
+    report_reset_history(report);
+    audit_log_select(&report->log, &(struct audit_query){.operation = REPORT_HISTORY_OPERATIONS});
+    SR_TRY(audit_log_add_members(&report->log, report->remote, &report->log_err));
+    return audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
+                            classify_entry, report, &report->log_err);
+}
+
+void report_read_audit(struct report *report)
+{
+    int status = SR_AGAIN;
+    for (unsigned i = 0; status == SR_AGAIN && i < READ_ATTEMPTS; i++) {
+        status = read_log(report);
+    }
+    report->log_err.status = status;
+}
+
+static const char *remedy_of(enum audit_gap gap)
+{
+    switch (gap) {
+    case AUDIT_GAP_MOVED:
+    case AUDIT_GAP_WATCHERS:
+        return "Search the entries at a backup target with `strongroom audit search --from`.";
+    case AUDIT_GAP_READS:
+        return "Add these keys to audit.read_prefixes in the policy.";
+    case AUDIT_GAP_COUNTED:
+        return "Find the client that causes so many denials, and stop or revoke it.";
+    default:
+        return "Account for that time with other records, and report on the rest with --since.";
+    }
+}
+
+bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result)
+{
+    char text[AUDIT_GAP_CHARS];
+    if (audit_coverage_text(&report->coverage, gap, text) == NULL) {
+        return false;
+    }
+    report_add_finding(report, result, result == REPORT_NOTE ? NULL : remedy_of(gap), "%s", text);
+    return true;
+}
+
+/* The log has no gap before the cluster existed or in the future, but no evidence either. */
+static void check_period(struct report *report)
+{
+    const struct audit_query *query = &report->query;
+    uint64_t first_ms = report->coverage.first_ms;
+    if (query->since_ms > report->now_ms || query->until_ms > report->now_ms) {
+        report_not_verifiable(report,
+                              "Choose a period that has begun, and omit --until to end it now.",
+                              "The period has not ended: the audit log shows nothing after %s.",
+                              report_date(report, report->now_ms));
+    }
+    if (query->until_ms != 0 && query->until_ms < first_ms) {
+        report_not_verifiable(report, "Account for that time with other records.",
+                              "The period ends before the members' audit log begins, on %s.",
+                              report_date(report, first_ms));
+    } else if (query->since_ms != 0 && query->since_ms < first_ms) {
+        report_note(report,
+                    "This covers only the time since %s, when the members' audit log begins.",
+                    report_date(report, first_ms));
+    }
+}
+
+bool report_check_audit_coverage(struct report *report)
+{
+    const struct sr_err *err = &report->log_err;
+    const json_t *policy = report->log.policy;
+    if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
+        report_not_met(report, "Set audit.enabled in the policy.",
+                       "The audit log is disabled: nothing is recorded.");
+    }
+    for (enum audit_gap gap = 0; gap < AUDIT_GAP_READS; gap++) {
+        (void)report_check_gap(report, gap,
+                               gap == AUDIT_GAP_DISABLED ? REPORT_NOT_MET : REPORT_NOT_VERIFIABLE);
+    }
+    if (err->status == SR_CORRUPT) {
+        report_not_met(report,
+                       "Treat this as an incident, and locate it with `strongroom audit verify`.",
+                       "The audit log is corrupt: %s", err->text);
+    } else if (err->status != SR_OK) {
+        report_not_verifiable(
+            report,
+            "Run the report with the role audit, on a cluster that has an audit log and a quorum.",
+            "The audit log could not be read: %s", err->text);
+    } else {
+        check_period(report);
+    }
+    return err->status == SR_OK;
+}
+
+/* Appends @option and @value, quoted for bash if necessary. */
+static void add_option(struct sr_buf *command, const char *option, const char *value)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf word = {0};
+    for (const char *at = value; *at != 0; at++) {
+        char escape[5] = {*at};
+        if ((uint8_t)*at > 127 || (!isalnum(*at) && strchr("/.,:_-", *at) == NULL)) {
+            (void)snprintf(escape, sizeof(escape), "\\x%02x", (uint8_t)*at);
+        }
+        sr_buf_append(&word, escape, strlen(escape));
+    }
+    bool is_plain = word.size > 0 && word.size == strlen(value);
+    sr_buf_append(command, option, strlen(option));
+    sr_buf_append(command, " $'", is_plain ? 1 : 3);
+    sr_buf_append(command, word.data, word.size);
+    sr_buf_append(command, "'", is_plain ? 0 : 1);
+}
+
+void report_add_audit_entries(struct report *report, enum report_topic topic)
+{
+    struct audit_query query = query_of(report, topic);
+    struct sr_buf command = {0};
+    char time[SR_RFC3339_CHARS];
+    if (report->log_err.status != SR_OK) {
+        return; /* an empty table would imply that nothing happened */
+    }
+    add_option(&command, "strongroom audit", "search");
+    if (query.key != NULL) {
+        add_option(&command, query.is_prefix ? " --prefix" : " --key", query.key);
+    } else if (query.operation != NULL) {
+        add_option(&command, query.only_denied ? " --denied --operation" : " --operation",
+                   query.operation);
+    }
+    if (query.since_ms != 0) {
+        add_option(&command, " --since", sr_rfc3339_text(query.since_ms, time));
+    }
+    if (query.until_ms != 0) {
+        add_option(&command, " --until", sr_rfc3339_text(query.until_ms, time));
+    }
+    if (topics[topic].detail != NULL) {
+        sr_buf_append_text(&command, " | grep ");
+        sr_buf_append_text(&command, topics[topic].detail);
+        sr_buf_append_u8(&command, '=');
+    }
+    sr_buf_append_u8(&command, 0);
+    json_array_extend(report_add_table(report, topics[topic].title, (const char *)command.data),
+                      report->found[topic].rows);
+    sr_buf_close(&command);
+    if (report->found[topic].count > REPORT_ENTRIES_MAX) {
+        report_note(report, "%s: these are the newest %d of %" PRIu64 ".", topics[topic].title,
+                    REPORT_ENTRIES_MAX, report->found[topic].count);
+    }
+}
+
+void report_summarize_entries(struct report *report, enum report_topic topic, const char *noun)
+{
+    const struct report_entries *found = &report->found[topic];
+    if (report->log_err.status != SR_OK) {
+        return;
+    }
+    if (found->effective_count == 0) {
+        report_conclude(report, "No %s is recorded in the period.", noun);
+        return;
+    }
+    report_conclude(
+        report, "%s in the period, by %s, %son %s.",
+        report_count(report, found->effective_count, noun), report_names(report, found->actors),
+        found->effective_count > 1 ? "the last " : "", report_date(report, found->last_ms));
+}

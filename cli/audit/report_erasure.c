@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the report section on erasure: which subjects were erased, and where their keys or values
+ * may still exist.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "cli/audit/report.h"
+#include "cli/erasure/erase_print.h"
+#include "cli/erasure/hold.h"
+#include "proto/erasure.pb-c.h"
+
+static void list_hidden(struct report *report, const Strongroom__V1__ErasureStatusResponse *status)
+{
+    if (status->n_hidden == 0) {
+        return;
+    }
+    json_t *rows =
+        report_add_table(report, "Erasures in their grace period", "strongroom erase status");
+    for (size_t i = 0; i < status->n_hidden; i++) {
+        const Strongroom__HiddenSubject *hidden = status->hidden[i];
+        report_add_row(rows, "{so so so so}", "subject",
+                       report_json_bytes(hidden->subject.data, hidden->subject.len), "requester",
+                       report_json_text(hidden->requester), "requested",
+                       report_json_time(hidden->time_ms), "due", report_json_time(hidden->due_ms));
+    }
+    report_not_met(
+        report, "Confirm or cancel them; see `strongroom pending list`.",
+        "Erasures in their grace period: %" PRIu64 ". These subjects are hidden, but their keys "
+        "still exist.%s",
+        status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
+}
+
+static void list_readable(struct report *report,
+                          const Strongroom__V1__ErasureStatusResponse *status)
+{
+    if (status->state->legacy != NULL && status->state->n_previous_clusters > 0) {
+        report_not_verifiable(
+            report, "Delete that cluster's backups when you no longer need them.",
+            "Backups of the cluster that this one was restored from may hold "
+            "readable values of erased subjects. This report cannot inspect them.");
+    }
+    if (status->n_readable_backups == 0) {
+        return;
+    }
+    json_t *rows =
+        report_add_table(report, "Backups with readable copies", "strongroom erase status");
+    for (size_t i = 0; i < status->n_readable_backups; i++) {
+        const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
+        report_add_row(rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
+                       backup->cluster_id != 0 ? "of a superseded cluster"
+                       : backup->sequence != 0 ? "full"
+                                               : "incremental",
+                       "sequence",
+                       backup->sequence != 0 ? json_integer((json_int_t)backup->sequence)
+                                             : json_null(),
+                       "revision", (json_int_t)backup->revision, "expires",
+                       report_json_time(backup->expires_ms));
+    }
+    char date[SR_RFC3339_CHARS];
+    report_not_met(
+        report, "Wait until those backups expire, or delete them.",
+        "A recovery key may still read values of erased subjects that were written before their "
+        "pattern. The last backup with such values expires by %s.",
+        sr_rfc3339_text(erase_last_expiry_ms(status), date));
+}
+
+static void add_residue(struct report *report, json_t *rows, const char *member,
+                        const Strongroom__V1__Key *key)
+{
+    if (!key->has_erased_values) {
+        return;
+    }
+    bool is_on_time = *key->blocked_reason == 0 &&
+                      (strcmp(key->state, "active") != 0 || key->due_ms > report->now_ms);
+    report_add_row(rows, "{so so so}", "member", report_json_text(member), "state",
+                   report_json_text(key->state), "due", report_json_time(key->due_ms));
+    report_add_finding(report, is_on_time ? REPORT_NOTE : REPORT_NOT_MET,
+                       is_on_time ? NULL : "Run `strongroom key rotate data`.",
+                       "The disk and the master key of %s may reveal indexed values of erased "
+                       "subjects until its data key is rotated.",
+                       member);
+}
+
+static void list_residues(struct report *report)
+{
+    json_t *rows = report_add_table(report, "Data keys of erased values", "strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__KeyListResponse *list = report_list_keys(report, i, false);
+        for (size_t k = 0; list != NULL && k < list->n_keys; k++) {
+            add_residue(report, rows, list->node, list->keys[k]);
+        }
+    }
+}
+
+struct hold_listing {
+    json_t *rows;
+    json_t *unheld; /* of history.canceled_by_holds, those that no hold so far covers */
+    json_t *held;   /* a set of names: the others */
+};
+
+static void move_held(struct hold_listing *listing, const Strongroom__V1__LegalHold *hold)
+{
+    struct sr_bytes prefix = sr_bytes_from(hold->subject);
+    void *at = json_object_iter(listing->unheld);
+    while (at != NULL) {
+        const char *subject = json_object_iter_key(at);
+        size_t size = json_object_iter_key_len(at);
+        at = json_object_iter_next(listing->unheld, at);
+        if (size >= prefix.size &&
+            sr_bytes_equal(prefix, (struct sr_bytes){(const uint8_t *)subject, prefix.size})) {
+            report_add_name(listing->held, (struct sr_bytes){(const uint8_t *)subject, size});
+            json_object_deln(listing->unheld, subject, size);
+        }
+    }
+}
+
+static void add_hold(void *arg, const Strongroom__V1__LegalHold *hold)
+{
+    struct hold_listing *listing = arg;
+    move_held(listing, hold);
+    report_add_row(listing->rows, "{so sb so so so so}", "subject",
+                   report_json_bytes(hold->subject.data, hold->subject.len), "is_prefix",
+                   hold->is_prefix, "case", report_json_text(hold->case_name), "since",
+                   report_json_time(hold->time_ms), "requester", report_json_text(hold->requester),
+                   "reason", report_json_text(hold->reason));
+}
+
+/* The cluster forgets a request that a hold has canceled, but the person has not withdrawn it. */
+static void check_held_requests(struct report *report, const struct hold_listing *listing)
+{
+    json_t *released = report_new_names(report);
+    for (void *at = json_object_iter(listing->unheld); at != NULL;
+         at = json_object_iter_next(listing->unheld, at)) {
+        report_add_name(released, sr_bytes_of(json_object_iter_key(at)));
+    }
+    if (json_object_size(listing->held) > 0) {
+        report_conclude(report, "To be requested again after a legal hold: %s.",
+                        report_names(report, listing->held));
+    }
+    if (json_object_size(released) > 0) {
+        report_not_met(
+            report,
+            "Request each erasure again. If it is no longer wanted, then cancel it with a reason.",
+            "Not erased, although the legal hold that canceled the request is released: %s.",
+            report_names(report, released));
+    }
+}
+
+static void list_holds(struct report *report)
+{
+    struct sr_err err = {0};
+    struct hold_listing listing = {
+        .rows = report_add_table(report, "Legal holds", "strongroom hold list"),
+        .unheld = report->history.canceled_by_holds,
+        .held = report_new_names(report)};
+    if (!hold_each(report->remote, add_hold, &listing, &err)) {
+        (void)report_check_request(report, &err);
+    } else if (report->log_err.status == SR_OK) {
+        check_held_requests(report, &listing);
+    }
+}
+
+static void list_ineffective_requests(struct report *report)
+{
+    const struct report_history *history = &report->history;
+    if (json_object_size(history->canceled) > 0) {
+        report_conclude(report, "Canceled requests: %s.", report_names(report, history->canceled));
+    }
+    if (json_object_size(history->empty_erasures) > 0) {
+        report_not_verifiable(
+            report, "Compare each ID with its request, and erase the right subject if they differ.",
+            "These subjects had no current record when they were erased, so they may be mistyped: "
+            "%s.",
+            report_names(report, history->empty_erasures));
+    }
+}
+
+static void summarize_erasures(struct report *report, const Strongroom__ErasureState *state)
+{
+    const struct report_entries *found = &report->found[REPORT_TOPIC_ERASURES];
+    report_summarize_entries(report, REPORT_TOPIC_ERASURES, "erasure");
+    if (report->log_err.status == SR_OK && found->effective_count > 0) {
+        report_conclude(report, "Subjects: %s.", report_names(report, found->subjects));
+    }
+    if (state->erasures == 0) {
+        report_prove(report, "The cluster's state shows that no subject key was ever destroyed.");
+        return;
+    }
+    report_conclude(report, "Complete: %" PRIu64 " of the %" PRIu64 " so far.", state->completed,
+                    state->erasures);
+    if (state->completed == state->erasures) {
+        report_prove(report, "Every member and target has confirmed that it no longer has the keys "
+                             "of the erased subjects.");
+    }
+}
+
+void report_erasure(struct report *report)
+{
+    const Strongroom__V1__ErasureStatusResponse *status =
+        report_call(report, SR_METHOD_ERASURE_STATUS, NULL);
+    if (status == NULL) {
+        return;
+    }
+    const Strongroom__ErasureState *state = status->state;
+    if (state == NULL || state->n_patterns == 0) {
+        report_conclude(report, "No person can be erased from the backups.");
+        report_not_met(
+            report, "Set erasure.subjects in the policy.",
+            "No subjects are configured. A deleted record stays in backups until they expire.");
+        return;
+    }
+    report_add_row(report_add_table(report, "Subjects", "strongroom erase status"), "{sI sI sI}",
+                   "with_a_key", (json_int_t)status->subjects, "erasures",
+                   (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
+    summarize_erasures(report, state);
+    if (state->completed < state->erasures) {
+        report_not_met(
+            report, "Bring back what `strongroom erase status` waits for.",
+            "Erasures that are not complete: %" PRIu64
+            ". The command lists the members and targets that may still have their keys.",
+            state->erasures - state->completed);
+    }
+    for (size_t i = 0; i < status->n_former_holders; i++) {
+        const Strongroom__KeyCopy *copy = status->former_holders[i];
+        report_not_met(report, "Wipe it, and record that (docs/operations/erasure.md).",
+                       "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.",
+                       copy->id, erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
+    }
+    list_hidden(report, status);
+    list_readable(report, status);
+    if (state->erasures > 0) {
+        list_residues(report);
+    }
+    list_holds(report);
+    if (report_check_audit_coverage(report)) {
+        list_ineffective_requests(report);
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
+}

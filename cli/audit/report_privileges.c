@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the report section on privileged identities.
+ *
+ * The nodes derive the privileges from their method tables (Policy/DescribeAccess), so this file
+ * names no method. Every member is queried, because cluster.failover_operators is in each node's
+ * own file. The holders of keys and machines need no method, and have a table of their own.
+ */
+#include <string.h>
+
+#include "cli/audit/report.h"
+#include "cli/auth/access_rows.h"
+#include "cli/policy/access_changes.h"
+#include "proto/node.pb-c.h"
+
+/* Adds a row, unless another member has added the same. */
+static void add_path(json_t *rows, const char *who, const char *name, const char *how)
+{
+    report_add_unique(
+        rows, json_pack("{ss so ss}", "who", who, "name", report_json_text(name), "can", how));
+}
+
+static void add_certificate_paths(json_t *rows, const Strongroom__V1__TlsStatusResponse *status)
+{
+    for (size_t i = 0; i < status->n_ports; i++) {
+        const Strongroom__V1__TlsPort *port = status->ports[i];
+        for (size_t k = 0; strcmp(port->name, "admin") != 0 && k < port->n_cas; k++) {
+            add_path(rows, "holder of the CA key", port->cas[k]->subject,
+                     strcmp(port->name, "peer") == 0
+                         ? "act as a member, and receive all records unaudited"
+                         : "act as any identity that cluster.public_keys does not bind");
+        }
+    }
+}
+
+static void list_other_paths(struct report *report)
+{
+    json_t *rows = report_add_table(report, "Access without a permission",
+                                    "strongroom member list; strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__TlsStatusResponse *tls =
+            report_call_member(report, i, SR_METHOD_NODE_TLS_STATUS, NULL);
+        const Strongroom__V1__KeyListResponse *keys =
+            tls == NULL ? NULL : report_list_keys(report, i, false);
+        if (tls != NULL) {
+            add_certificate_paths(rows, tls);
+        }
+        for (size_t k = 0; keys != NULL && k < keys->n_keys; k++) {
+            const Strongroom__V1__Key *key = keys->keys[k];
+            if (strcmp(key->kind, "recovery") == 0) {
+                add_path(rows, "holder of the recovery key", key->fingerprint,
+                         "read all backups unaudited; previous keys read those of their time");
+            } else if (strcmp(key->state, "retired") == 0) {
+                add_path(rows, "holder of the retired backup secret", key->fingerprint,
+                         "read the backups of its time unaudited, as removed members can");
+            }
+        }
+        add_path(rows, "root on the member, or holder of its disk and master key",
+                 member_name(report->members->members[i]),
+                 "read all records and backups unaudited");
+    }
+}
+
+/* The call has its own connection: a member that only lags can still serve the other sections. */
+static void add_privileges_at(struct report *report, json_t *rows, const Member *member)
+{
+    SR_AUTO(sr_remote_close) struct sr_remote node = {0};
+    struct sr_err err = {0};
+    sr_remote_open_like(&node, report->remote);
+    sr_remote_redirect(&node, member->client_urls, member->n_client_urls);
+    const Strongroom__V1__DescribeAccessResponse *access =
+        member->up && node.endpoint_count > 0 ? access_fetch(&node, &err) : NULL;
+    if (access == NULL) {
+        report_not_verifiable(report, REMEDY_START_MEMBER,
+                              "The failover operators of %s are unknown: %s", member_name(member),
+                              err.status != SR_OK ? err.text : "it is down.");
+        return;
+    }
+    access_add_privilege_rows(access, rows);
+}
+
+static void summarize_privileges(struct report *report, json_t *rows)
+{
+    size_t i = 0;
+    json_t *row = NULL;
+    json_array_foreach (rows, i, row) {
+        json_t *names = report_new_names(report);
+        const json_t *identities = json_object_get(row, "identities");
+        for (size_t k = 0; k < json_array_size(identities); k++) {
+            report_add_name(names, sr_bytes_of(json_string_value(json_array_get(identities, k))));
+        }
+        report_conclude(report, "Through %s: %s.",
+                        json_string_value(json_object_get(row, "source")),
+                        report_names(report, names));
+    }
+}
+
+static void summarize_revoked(struct report *report)
+{
+    json_t *names = report_new_names(report);
+    for (size_t i = 0; i < report->access->n_revoked_identities; i++) {
+        report_add_name(names, sr_bytes_of(report->access->revoked_identities[i]));
+    }
+    if (json_object_size(names) > 0) {
+        report_conclude(report, "Revoked, and so without any: %s.", report_names(report, names));
+    }
+}
+
+static void check_two_person_rule(struct report *report)
+{
+    const struct sr_policy *policy = &report->policy;
+    const Strongroom__V1__DescribeAccessResponse *access = report->access;
+    json_t *unbound = report_new_names(report);
+    unsigned active_count = 0;
+    for (unsigned i = 0; i < policy->cluster.administrators_count; i++) {
+        const char *name = policy->cluster.administrators[i];
+        if (access_is_revoked(access, name)) {
+            continue;
+        }
+        active_count++;
+        if (!sr_policy_lists(access->pinned_identities, access->n_pinned_identities, name)) {
+            report_add_name(unbound, sr_bytes_of(name));
+        }
+    }
+    if (active_count < 2) {
+        report_not_met(report, "List two people in cluster.administrators.",
+                       "The policy has fewer than two administrators who are not revoked, so no "
+                       "second one can review an action.");
+    }
+    if (json_object_size(unbound) > 0) {
+        report_not_met(report, "Bind each to its own key in cluster.public_keys.",
+                       "The holder of the CA key can act as these administrators: %s.",
+                       report_names(report, unbound));
+    }
+    if (policy->erasure.grace_period_ms == 0) {
+        report_not_met(report, "Set erasure.grace_period in the policy.",
+                       "The grace period is 0: one administrator can widen access, weaken the "
+                       "policy, or destroy a key at once.");
+        return;
+    }
+    report_conclude(report,
+                    "An action that weakens protection needs a second administrator, or waits %s.",
+                    report_period(report, policy->erasure.grace_period_ms));
+}
+
+void report_privileges(struct report *report)
+{
+    if (!report_check_request(report, &report->access_err) ||
+        !report_check_request(report, &report->policy_err)) {
+        return;
+    }
+    if (!report->access->state->enabled && report->policy.cluster.administrators_count == 0) {
+        report_conclude(report, "Every client with a certificate.");
+    }
+    json_t *rows = report_add_table(report, "Privileges", "strongroom auth describe");
+    access_add_privilege_rows(report->access, rows);
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        add_privileges_at(report, rows, report->members->members[i]);
+    }
+    summarize_privileges(report, rows);
+    summarize_revoked(report);
+    report_prove(
+        report,
+        "The members have derived the privileges from the table that authorizes their calls.");
+    check_two_person_rule(report);
+    report_summarize_changes(report, REPORT_SETTING_REVIEW,
+                             "The administrators, their keys, or the grace period");
+    list_other_paths(report);
+}

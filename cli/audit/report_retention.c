@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the report section on retention: what the policy keeps for how long, what was removed
+ * earlier, and what is kept longer.
+ *
+ * The records of an erased subject no longer show when their retention would have expired. So apply
+ * writes that time into the audit entry, as retained_until, and this section searches for it.
+ */
+#include "cli/audit/report.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/subject.h"
+
+static void add_period(json_t *rows, const char *what, const char *keys, json_t *kept)
+{
+    report_add_row(rows, "{ss so so}", "what", what, "keys", report_json_text(keys), "kept", kept);
+}
+
+static void list_record_periods(struct report *report, json_t *rows)
+{
+    const struct sr_policy *policy = &report->policy;
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        const struct sr_retention_rule *rule = &policy->storage.retention[i];
+        const char *period = report_period(report, rule->period_ms);
+        add_period(rows, "every version", rule->keys,
+                   json_sprintf("%s after the last write", period));
+        report_conclude(report, "Every version of %s: %s after the last write.", rule->keys,
+                        period);
+    }
+    const char *history = "until a client compacts";
+    if (policy->storage.history_retention_revisions > 0) {
+        history = report_count(report, policy->storage.history_retention_revisions, "revision");
+    } else if (policy->storage.history_retention_ms > 0) {
+        history = report_period(report, policy->storage.history_retention_ms);
+    }
+    add_period(rows, "replaced and deleted versions", "all others", json_string(history));
+    report_conclude(report, "%s: %s.",
+                    policy->storage.retention_count > 0 ? "Other history" : "History", history);
+}
+
+static void list_other_periods(struct report *report, json_t *rows)
+{
+    if (report->policy.audit.enabled) {
+        const char *period = report_period(report, report->policy.audit.retention_ms);
+        add_period(rows, "audit entries", "", json_string(period));
+        report_conclude(report, "Audit log: %s.", period);
+    }
+    const struct sr_config_backup *backup = report->policy.backup;
+    if (backup != NULL) {
+        add_period(rows, "full backups", "",
+                   json_sprintf("the last %u, %u daily, %u monthly, and %u yearly",
+                                backup->retention.last, backup->retention.daily,
+                                backup->retention.monthly, backup->retention.yearly));
+        add_period(rows, "incremental backups", "",
+                   json_string(report_count(report, backup->retention.incremental_days, "day")));
+    }
+}
+
+static void list_due(struct report *report)
+{
+    Strongroom__V1__ListDueRequest request = STRONGROOM__V1__LIST_DUE_REQUEST__INIT;
+    json_t *subjects = report_new_names(report);
+    do {
+        const Strongroom__V1__ListDueResponse *page =
+            report_call(report, SR_METHOD_ERASURE_LIST_DUE, &request.base);
+        if (page == NULL) {
+            return;
+        }
+        for (size_t i = 0; i < page->n_subjects; i++) {
+            report_add_name(subjects, sr_bytes_from(page->subjects[i]->subject));
+        }
+        request.page_token = page->next_page_token;
+    } while (request.page_token.len > 0 && json_object_size(subjects) < REPORT_ENTRIES_MAX);
+    if (json_object_size(subjects) > 0) {
+        report_not_met(report, "Erase or hold the subjects that `strongroom erase due` lists.",
+                       "Kept beyond the retention period: %s.", report_names(report, subjects));
+    }
+}
+
+/* Returns the subject of @key, which may be a pattern. It is empty if there is none. */
+static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_bytes key)
+{
+    size_t size = 0;
+    for (unsigned i = 0; size == 0 && i < policy->erasure.subjects_count; i++) {
+        size = sr_subject_size(policy->erasure.subjects[i], key);
+    }
+    return (struct sr_bytes){key.data, size};
+}
+
+static bool has_period(const struct sr_policy *policy, struct sr_bytes key)
+{
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        if (sr_subject_size(policy->storage.retention[i].keys, key) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ListDue examines only the subjects that a pattern covers in full. */
+static void list_unchecked_patterns(struct report *report)
+{
+    const struct sr_policy *policy = &report->policy;
+    json_t *patterns = report_new_names(report);
+    for (unsigned i = 0; i < policy->storage.retention_count; i++) {
+        struct sr_bytes keys = sr_bytes_of(policy->storage.retention[i].keys);
+        if (!has_period(policy, subject_of(policy, keys))) {
+            report_add_name(patterns, keys);
+        }
+    }
+    if (json_object_size(patterns) > 0) {
+        report_not_verifiable(report,
+                              "Check the age of those records in your application, or give the "
+                              "periods to whole subjects.",
+                              "Only whole subjects are checked for being kept too long. These "
+                              "patterns can match other records: %s.",
+                              report_names(report, patterns));
+    }
+}
+
+/* Apply dates a purge by the last write of its record, but that of its subject may be later. */
+static void list_unchecked_purges(struct report *report)
+{
+    json_t *purges = report->history.unmarked_purges;
+    json_t *keys = report_new_names(report);
+    for (void *at = json_object_iter(purges); at != NULL; at = json_object_iter_next(purges, at)) {
+        struct sr_bytes key = sr_bytes_of(json_object_iter_key(at));
+        if (subject_of(&report->policy, key).size > 0 && has_period(&report->policy, key)) {
+            report_add_name(keys, key);
+        }
+    }
+    if (json_object_size(keys) > 0) {
+        report_not_verifiable(
+            report, "File the legal basis of each with this report.",
+            "Purged after the period of the record, but possibly within that of its subject: %s.",
+            report_names(report, keys));
+    }
+    if (json_object_size(purges) == REPORT_ENTRIES_MAX) {
+        report_not_verifiable(report, "Report on a shorter period.",
+                              "Only the first %d purged records were checked.", REPORT_ENTRIES_MAX);
+    }
+}
+
+/* Apply marks a removal by the policy of its time, but this section shows the current one. And
+ * once a pattern is removed, compaction removes its versions without any erasure or purge. */
+static void check_changed_periods(struct report *report)
+{
+    const struct report_changes *changes = &report->history.changes[REPORT_SETTING_RETENTION];
+    const char *remedy =
+        "Compare the changes of the policy and the removals with your retention schedule.";
+    report_summarize_changes(report, REPORT_SETTING_RETENTION, "The retention periods");
+    if (json_object_size(changes->weakenings) > 0) {
+        report_not_verifiable(report, remedy,
+                              "A retention period was shortened, replaced, or removed (%s). A "
+                              "removal that this allowed does not count as early.",
+                              report_names(report, changes->weakenings));
+    } else if (changes->follows_removal) {
+        report_not_verifiable(
+            report, remedy,
+            "Records were erased or purged under other retention periods than the current ones.");
+    }
+}
+
+void report_retention(struct report *report)
+{
+    if (!report_check_request(report, &report->policy_err)) {
+        return;
+    }
+    json_t *rows = report_add_table(report, "Retention periods", "strongroom policy show");
+    list_record_periods(report, rows);
+    list_other_periods(report, rows);
+    if (report->policy.storage.retention_count == 0) {
+        report_not_verifiable(report, "Set storage.retention in the policy.",
+                              "The policy states no retention period for any record.");
+    } else if (report->policy.erasure.subjects_count > 0) {
+        list_due(report);
+    }
+    list_unchecked_patterns(report);
+    if (!report_check_audit_coverage(report)) {
+        return;
+    }
+    const struct report_entries *early = &report->found[REPORT_TOPIC_EARLY_REMOVALS];
+    report_summarize_entries(report, REPORT_TOPIC_EARLY_REMOVALS, "early removal");
+    check_changed_periods(report);
+    list_unchecked_purges(report);
+    if (early->effective_count > 0) {
+        report_not_met(report, "File the legal basis of each with this report.",
+                       "Erased or purged before the end of the retention period: %s.",
+                       report_names(report, early->subjects));
+    } else if (report->result == REPORT_NOTE) {
+        report_prove(
+            report,
+            "The verified audit log has no erasure or purge before the end of a retention period.");
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_EARLY_REMOVALS);
+}

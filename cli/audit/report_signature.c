@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Signs and verifies the bytes of a compliance report.
+ *
+ * A report ends with a trailer that has two values in base64: the cluster's audit checkpoint, and a
+ * detached CMS signature (RFC 5652) of all bytes before that signature. Only a fixed suffix may
+ * follow it, because appended HTML could hide or restyle what was signed.
+ */
+#include <limits.h>
+#include <openssl/cms.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/cleanup.h"
+#include "cli/audit/report_signature.h"
+
+SR_DEFINE_AUTO_PTR(BIO_free_all, BIO *);
+SR_DEFINE_AUTO_PTR(CMS_ContentInfo_free, CMS_ContentInfo *);
+SR_DEFINE_AUTO_PTR(X509_STORE_free, X509_STORE *);
+
+struct trailer {
+    const char *replaces; /* the end of the unsigned report */
+    const char *before_checkpoint;
+    const char *before_signature;
+    const char *suffix;
+};
+
+/* The first byte selects the trailer, so that choice is signed too. */
+static const struct trailer *trailer_of(struct sr_bytes report)
+{
+    static const struct trailer json = {"}\n", ",\"checkpoint\":\"", "\",\"signature\":\"",
+                                        "\"}\n"};
+    static const struct trailer html = {"", "<!--\ncheckpoint: ", "\nsignature: ", "\n-->\n"};
+    static const struct trailer text = {"", "\ncheckpoint: ", "\nsignature: ", "\n"};
+    uint8_t first = report.size > 0 ? report.data[0] : 0;
+    return first == '{' ? &json : first == '<' ? &html : &text;
+}
+
+static int fail_openssl(struct sr_err *err, int status, const char *what)
+{
+    const char *detail = "";
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error_data(&detail, NULL));
+    (void)sr_err_set(err, status, "%s: %s", what,
+                     *detail != 0     ? detail
+                     : reason != NULL ? reason
+                                      : "it is malformed");
+    ERR_clear_error();
+    return status;
+}
+
+static void describe_author(const X509 *certificate, char out[REPORT_AUTHOR_CHARS])
+{
+    SR_AUTO_PTR(BIO_free_all) BIO *text = BIO_new(BIO_s_mem());
+    (void)X509_NAME_print_ex(text, X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253);
+    (void)BIO_puts(text, ", serial ");
+    (void)i2a_ASN1_INTEGER(text, X509_get0_serialNumber(certificate));
+    int size = BIO_read(text, out, REPORT_AUTHOR_CHARS - 1);
+    out[size > 0 ? size : 0] = 0;
+}
+
+/* ---- Signing ---- */
+
+int report_signer_open(struct report_signer *signer, const char *certificate_path,
+                       const char *key_path, struct sr_err *err)
+{
+    char passphrase[] = ""; /* otherwise OpenSSL would prompt on the terminal */
+    SR_AUTO_PTR(BIO_free_all) BIO *chain = BIO_new_file(certificate_path, "re");
+    SR_AUTO_PTR(BIO_free_all) BIO *key = BIO_new_file(key_path, "re");
+    if (chain != NULL && key != NULL) {
+        signer->certificate = PEM_read_bio_X509(chain, NULL, NULL, passphrase);
+        signer->key = PEM_read_bio_PrivateKey(key, NULL, NULL, passphrase);
+    }
+    if (signer->certificate == NULL || signer->key == NULL) {
+        return fail_openssl(err, SR_KEY, "failed to load the client certificate and its key");
+    }
+    signer->intermediates = sk_X509_new_null();
+    X509 *next = NULL;
+    while ((next = PEM_read_bio_X509(chain, NULL, NULL, passphrase)) != NULL) {
+        (void)sk_X509_push(signer->intermediates, next);
+    }
+    ERR_clear_error(); /* the end of the file */
+    describe_author(signer->certificate, signer->author);
+    return SR_OK;
+}
+
+void report_signer_close(struct report_signer *signer)
+{
+    X509_free(signer->certificate);
+    sk_X509_pop_free(signer->intermediates, X509_free);
+    EVP_PKEY_free(signer->key);
+}
+
+/* Returns NULL if @content is too large. */
+static BIO *open_content(struct sr_bytes content)
+{
+    return content.size <= INT_MAX ? BIO_new_mem_buf(content.data, (int)content.size) : NULL;
+}
+
+int report_sign(const struct report_signer *signer, struct sr_bytes checkpoint,
+                struct sr_buf *report, struct sr_err *err)
+{
+    const struct trailer *trailer = trailer_of(sr_buf_bytes(report));
+    report->size -= strlen(trailer->replaces);
+    sr_buf_append_text(report, trailer->before_checkpoint);
+    sr_base64_encode(checkpoint, report);
+    sr_buf_append_text(report, trailer->before_signature);
+
+    SR_AUTO_PTR(BIO_free_all) BIO *content = open_content(sr_buf_bytes(report));
+    SR_AUTO_PTR(CMS_ContentInfo_free)
+    CMS_ContentInfo *signature =
+        content == NULL ? NULL
+                        : CMS_sign(signer->certificate, signer->key, signer->intermediates, content,
+                                   CMS_BINARY | CMS_DETACHED | CMS_NOSMIMECAP);
+    uint8_t *der = NULL;
+    int size = signature == NULL ? 0 : i2d_CMS_ContentInfo(signature, &der);
+    if (size <= 0) {
+        return fail_openssl(err, SR_CRYPTO, "failed to sign the report");
+    }
+    sr_base64_encode((struct sr_bytes){der, (size_t)size}, report);
+    OPENSSL_free(der);
+    sr_buf_append_text(report, trailer->suffix);
+    return SR_OK;
+}
+
+/* ---- Verifying ---- */
+
+static bool ends_with(struct sr_bytes bytes, const char *suffix)
+{
+    size_t size = strlen(suffix);
+    return bytes.size >= size && memcmp(bytes.data + bytes.size - size, suffix, size) == 0;
+}
+
+/* Decodes the last value of @rest, between @before and @after, into @out. @rest then ends with
+ * @before. */
+static bool take_last_value(struct sr_bytes *rest, const char *before, const char *after,
+                            struct sr_buf *out)
+{
+    if (!ends_with(*rest, after)) {
+        return false;
+    }
+    size_t end = rest->size - strlen(after);
+    rest->size = end;
+    while (rest->size > 0 && !ends_with(*rest, before)) {
+        rest->size--;
+    }
+    return rest->size > 0 &&
+           sr_base64_decode((struct sr_bytes){rest->data + rest->size, end - rest->size}, out);
+}
+
+static int verify_signature(struct sr_bytes signed_bytes, struct sr_bytes der, X509_STORE *store,
+                            struct report_origin *origin, struct sr_err *err)
+{
+    const uint8_t *at = der.data;
+    SR_AUTO_PTR(CMS_ContentInfo_free)
+    CMS_ContentInfo *signature = d2i_CMS_ContentInfo(NULL, &at, (long)der.size);
+    SR_AUTO_PTR(BIO_free_all) BIO *content = open_content(signed_bytes);
+    if (signature == NULL || content == NULL || at != der.data + der.size ||
+        CMS_is_detached(signature) != 1 ||
+        sk_CMS_SignerInfo_num(CMS_get0_SignerInfos(signature)) != 1 ||
+        CMS_verify(signature, NULL, store, content, NULL, CMS_BINARY) != 1) {
+        return fail_openssl(err, SR_CORRUPT, "the signature of the report is not valid");
+    }
+    X509 *author = NULL;
+    CMS_SignerInfo_get0_algs(sk_CMS_SignerInfo_value(CMS_get0_SignerInfos(signature), 0), NULL,
+                             &author, NULL, NULL);
+    describe_author(author, origin->author);
+    return SR_OK;
+}
+
+int report_verify(struct sr_bytes report, const char *ca_path, struct report_origin *ret,
+                  struct sr_err *err)
+{
+    const struct trailer *trailer = trailer_of(report);
+    SR_AUTO(sr_buf_close) struct sr_buf signature = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf checkpoint = {0};
+    struct sr_bytes signed_bytes = report;
+    bool has_signature =
+        take_last_value(&signed_bytes, trailer->before_signature, trailer->suffix, &signature);
+    struct sr_bytes body = signed_bytes;
+    if (!has_signature || !take_last_value(&body, trailer->before_checkpoint,
+                                           trailer->before_signature, &checkpoint)) {
+        return sr_err_set(err, SR_CORRUPT, "the report does not end with a signature");
+    }
+    SR_AUTO_PTR(X509_STORE_free) X509_STORE *store = X509_STORE_new();
+    if (store == NULL || X509_STORE_load_file(store, ca_path) != 1) {
+        return fail_openssl(err, SR_KEY, "failed to load the CA");
+    }
+    (void)X509_STORE_set_purpose(store, X509_PURPOSE_SSL_CLIENT);
+    (void)X509_STORE_set_flags(store,
+                               X509_V_FLAG_PARTIAL_CHAIN); /* the CA may be an intermediate */
+    if (checkpoint.size > 0) {
+        SR_TRY(sr_audit_checkpoint_open(sr_buf_bytes(&checkpoint), &ret->checkpoint, err));
+        /* A report is kept for longer than its author's certificate is valid. */
+        X509_VERIFY_PARAM_set_time(X509_STORE_get0_param(store),
+                                   (time_t)(ret->checkpoint.message->time_ms / 1000));
+    }
+    return verify_signature(signed_bytes, sr_buf_bytes(&signature), store, ret, err);
+}
+
+void report_origin_close(struct report_origin *origin)
+{
+    sr_audit_checkpoint_close(&origin->checkpoint);
+}

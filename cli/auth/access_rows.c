@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists who may do what, from one response of Policy/DescribeAccess. Unlike etcd's calls for users
+ * and roles, that is one consistent state, and the role audit may read it.
+ */
+#include <string.h>
+
+#include "cli/audit/report.h"
+#include "cli/audit/report_print.h"
+#include "cli/auth/access_rows.h"
+#include "cli/auth/auth.h"
+#include "cli/policy/access_changes.h"
+#include "proto/access_change.h"
+#include "storage/state/auth/key_ranges.h"
+
+bool access_is_revoked(const Strongroom__V1__DescribeAccessResponse *access, const char *name)
+{
+    return sr_policy_lists(access->revoked_identities, access->n_revoked_identities, name);
+}
+
+/* A built-in role need not exist, and then has no permissions. */
+static const Strongroom__Role *find_role(const Strongroom__AuthState *state, const char *name)
+{
+    static const Strongroom__Role empty = STRONGROOM__ROLE__INIT;
+    for (size_t i = 0; i < state->n_roles; i++) {
+        if (strcmp(state->roles[i]->name, name) == 0) {
+            return state->roles[i];
+        }
+    }
+    return &empty;
+}
+
+/* Whether @user has the access @type, which is READ or WRITE, to any of @keys. */
+static bool has_grant(const Strongroom__AuthState *state, const Strongroom__User *user,
+                      const struct sr_key_ranges *keys, Authpb__Permission__Type type)
+{
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const Strongroom__Role *role = find_role(state, user->roles[i]);
+        for (size_t k = 0; k < role->n_permissions; k++) {
+            const Authpb__Permission *permission = role->permissions[k];
+            struct sr_key_range range = sr_key_range_of(sr_bytes_from(permission->key),
+                                                        sr_bytes_from(permission->range_end), NULL);
+            if ((permission->permtype == type ||
+                 permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE) &&
+                sr_key_ranges_overlap(keys, &range)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static json_t *list_users(const Strongroom__V1__DescribeAccessResponse *access,
+                          struct sr_bytes prefix, Authpb__Permission__Type type)
+{
+    static const uint8_t first_key[] = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    sr_append_prefix_end(prefix, &end);
+    struct sr_key_range range =
+        sr_key_range_of(prefix.size > 0 ? prefix : (struct sr_bytes){first_key, sizeof(first_key)},
+                        sr_buf_bytes(&end), NULL);
+    const Strongroom__AuthState *state = access->state;
+    json_t *names = json_array();
+    for (size_t i = 0; i < state->n_users; i++) {
+        const Strongroom__User *user = state->users[i];
+        if (access_is_revoked(access, user->name)) {
+            continue;
+        }
+        /* An etcd snapshot has all keys, and needs no permission. */
+        bool exports = type == AUTHPB__PERMISSION__TYPE__READ &&
+                       sr_policy_lists(user->roles, user->n_roles, SR_ROLE_EXPORT);
+        if (exports || has_grant(state, user, &(struct sr_key_ranges){&range, 1}, type)) {
+            json_array_append_new(names, report_json_text(user->name));
+        }
+    }
+    return names;
+}
+
+void access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows)
+{
+    for (size_t i = 0; i < access->n_protected_prefixes; i++) {
+        struct sr_bytes prefix = sr_bytes_from(access->protected_prefixes[i]);
+        report_add_row(rows, "{so so so}", "prefix", report_json_bytes(prefix.data, prefix.size),
+                       "readers", list_users(access, prefix, AUTHPB__PERMISSION__TYPE__READ),
+                       "writers", list_users(access, prefix, AUTHPB__PERMISSION__TYPE__WRITE));
+    }
+}
+
+static void add_permission(json_t *rows, const char *user, const char *role,
+                           const Authpb__Permission *permission, const char *access)
+{
+    const char *range = auth_kind_of_range(permission);
+    if (strcmp(range, "from-key") == 0 && permission->key.len == 1 &&
+        permission->key.data[0] == 0) {
+        report_add_row(rows, "{so so ss ss}", "user", report_json_text(user), "role",
+                       report_json_text(role), "access", access, "range", "all");
+        return;
+    }
+    report_add_row(rows, "{so so ss ss so so}", "user", report_json_text(user), "role",
+                   report_json_text(role), "access", access, "range", range, "key",
+                   report_json_bytes(permission->key.data, permission->key.len), "end",
+                   strcmp(range, "end") == 0
+                       ? report_json_bytes(permission->range_end.data, permission->range_end.len)
+                       : json_null());
+}
+
+static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows,
+                     const char *user, const char *name)
+{
+    if (strcmp(name, SR_ROOT) == 0) {
+        report_add_row(rows, "{so ss ss ss}", "user", report_json_text(user), "role", name,
+                       "access", "readwrite", "range",
+                       access->n_protected_prefixes > 0 ? "all but the protected keys" : "all");
+    }
+    const Strongroom__Role *role = find_role(access->state, name);
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        add_permission(rows, user, name, role->permissions[i],
+                       auth_access_name(role->permissions[i]));
+    }
+    for (size_t i = 0; i < role->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = role->rules[i];
+        add_permission(rows, user, name,
+                       &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
+                       auth_rule_name(rule));
+    }
+}
+
+void access_add_permission_rows(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows)
+{
+    for (size_t i = 0; i < access->state->n_users; i++) {
+        const Strongroom__User *user = access->state->users[i];
+        for (size_t k = 0; k < user->n_roles; k++) {
+            add_role(access, rows, user->name, user->roles[k]);
+        }
+    }
+}
+
+/* Returns the methods without their packages, as "Policy/Apply". */
+static json_t *list_methods(const Strongroom__V1__Privilege *privilege)
+{
+    json_t *methods = json_array();
+    for (size_t i = 0; i < privilege->n_methods; i++) {
+        const char *dot = strrchr(privilege->methods[i], '.');
+        report_add_unique(methods, report_json_text(dot != NULL ? dot + 1 : privilege->methods[i]));
+    }
+    return methods;
+}
+
+void access_add_privilege_rows(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows)
+{
+    for (size_t i = 0; i < access->n_privileges; i++) {
+        const Strongroom__V1__Privilege *privilege = access->privileges[i];
+        if (privilege->n_identities > 0) {
+            report_add_unique(
+                rows,
+                json_pack("{so so so}", "source", report_json_text(privilege->source), "identities",
+                          report_json_texts(privilege->identities, privilege->n_identities),
+                          "methods", list_methods(privilege)));
+        }
+    }
+}
+
+int access_run_describe(struct command_context *ctx)
+{
+    const Strongroom__V1__DescribeAccessResponse *access =
+        access_fetch(command_remote(ctx), &ctx->err);
+    if (access == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (!access->state->enabled) {
+        output_warning("authentication is disabled, so every client may read and write everything");
+    }
+    json_t *tables = json_pack("{s[] s[] s[]}", "protected", "permissions", "privileges");
+    access_add_protected_rows(access, json_object_get(tables, "protected"));
+    access_add_permission_rows(access, json_object_get(tables, "permissions"));
+    access_add_privilege_rows(access, json_object_get(tables, "privileges"));
+    if (output_is_json()) {
+        output_object(tables);
+        return EXIT_DONE;
+    }
+    const char *title = NULL;
+    json_t *rows = NULL;
+    json_object_foreach (tables, title, rows) {
+        printf("== %s\n", title);
+        report_print_text_rows(stdout, rows);
+    }
+    json_decref(tables);
+    return EXIT_DONE;
+}

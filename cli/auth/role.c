@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom role`.
+ */
+#include <string.h>
+
+#include "cli/auth/auth.h"
+#include "proto/access_change.h"
+#include "proto/strongroom.pb-c.h"
+
+#define ACCESS_COUNT 3
+static const char *const accesses[ACCESS_COUNT] = {"read", "write",
+                                                   "readwrite"}; /* in protobuf order */
+
+/* Builds a permission for the keys that the last argument and the options select. It points into
+ * @end. */
+static Authpb__Permission permission_from_args(const struct command_context *ctx,
+                                               struct sr_buf *end)
+{
+    Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
+    char *key = ctx->args[ctx->arg_count - 1];
+    if (ctx->options.flags != 0) {
+        sr_append_prefix_end(sr_bytes_of(ctx->options.flags & STRONGROOM_PREFIX ? key : ""), end);
+    } else {
+        sr_buf_append(end, ctx->options.end.data, ctx->options.end.size);
+    }
+    /* The lowest key is a single zero byte. */
+    permission.key =
+        (ProtobufCBinaryData){*key == 0 && end->size > 0 ? 1 : strlen(key), (uint8_t *)key};
+    permission.range_end = (ProtobufCBinaryData){end->size, end->data};
+    return permission;
+}
+
+/* By Rule.Kind. */
+static const char *const rule_names[] = {"?", "erase", "require-attribution"};
+
+static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind kind, bool revokes)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    Authpb__Permission range = permission_from_args(ctx, &end);
+    Strongroom__V1__Rule rule = STRONGROOM__V1__RULE__INIT;
+    Strongroom__V1__RoleChangeRuleRequest request = STRONGROOM__V1__ROLE_CHANGE_RULE_REQUEST__INIT;
+    rule.kind = kind;
+    rule.key = range.key;
+    rule.range_end = range.range_end;
+    request.role = ctx->args[0];
+    request.rule = &rule;
+    request.revoke = revokes;
+    return auth_change(ctx, SR_METHOD_AUTH_ROLE_CHANGE_RULE, &request.base,
+                       revokes ? "no longer has the rule" : "has the rule");
+}
+
+static int require_attribution(struct command_context *ctx)
+{
+    return change_rule(ctx, STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION,
+                       option_is_set(ctx, "--remove"));
+}
+
+static int grant_permission(struct command_context *ctx)
+{
+    if (strcmp(ctx->args[1], "erase") == 0) {
+        return change_rule(ctx, STRONGROOM__V1__RULE__KIND__ERASE, false);
+    }
+    unsigned access = 0;
+    while (access + 1 < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
+        access++;
+    }
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    Authpb__Permission permission = permission_from_args(ctx, &end);
+    Etcdserverpb__AuthRoleGrantPermissionRequest request =
+        ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+    permission.permtype = access;
+    request.name = ctx->args[0];
+    request.perm = &permission;
+    return auth_change(ctx, SR_METHOD_AUTH_ROLE_GRANT_PERMISSION, &request.base,
+                       "has the permission");
+}
+
+static int revoke_permission(struct command_context *ctx)
+{
+    if (option_is_set(ctx, "--erase")) {
+        return change_rule(ctx, STRONGROOM__V1__RULE__KIND__ERASE, true);
+    }
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    Authpb__Permission permission = permission_from_args(ctx, &end);
+    Etcdserverpb__AuthRoleRevokePermissionRequest request =
+        ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
+    request.role = ctx->args[0];
+    request.key = permission.key;
+    request.range_end = permission.range_end;
+    return auth_change(ctx, SR_METHOD_AUTH_ROLE_REVOKE_PERMISSION, &request.base,
+                       "no longer has the permission");
+}
+
+const char *auth_access_name(const Authpb__Permission *permission)
+{
+    return (unsigned)permission->permtype < ACCESS_COUNT ? accesses[permission->permtype] : "?";
+}
+
+const char *auth_rule_name(const Strongroom__V1__Rule *rule)
+{
+    return rule_names[(unsigned)rule->kind <= STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION
+                          ? rule->kind
+                          : 0];
+}
+
+const char *auth_kind_of_range(const Authpb__Permission *permission)
+{
+    ProtobufCBinaryData end = permission->range_end;
+    struct sr_buf after = {0};
+    sr_append_prefix_end(sr_bytes_from(permission->key), &after);
+    bool is_prefix = sr_bytes_equal(sr_buf_bytes(&after), sr_bytes_from(end));
+    sr_buf_close(&after);
+    if (is_prefix || end.len == 0) {
+        return is_prefix ? "prefix" : "key";
+    }
+    return end.len == 1 && end.data[0] == 0 ? "from-key" : "end";
+}
+
+static void print_permission(struct output_table *table, const Authpb__Permission *permission,
+                             const char *access)
+{
+    struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
+    struct strongroom_bytes end = {(const char *)permission->range_end.data,
+                                   permission->range_end.len};
+    const char *kind = auth_kind_of_range(permission);
+    bool has_end = strcmp(kind, "end") == 0;
+    if (output_is_json()) {
+        json_t *object =
+            text_to_json(json_pack("{ss ss}", "access", access, "range", kind), "key", key);
+        output_object(has_end ? text_to_json(object, "end", end) : object);
+        return;
+    }
+    output_table_row(table);
+    output_table_add(table, 0, key);
+    output_table_set(table, 1, "%s", access);
+    output_table_set(table, 2, "%s", has_end ? "up to " : kind);
+    if (has_end) {
+        output_table_add(table, 2, end);
+    }
+}
+
+static int get_role(struct command_context *ctx)
+{
+    static const char *const titles[] = {"KEY", "ACCESS", "RANGE"};
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    request.role = ctx->args[0];
+    const Etcdserverpb__AuthRoleGetResponse *response =
+        command_call(ctx, SR_METHOD_AUTH_ROLE_GET, REMOTE_READ, &request.base);
+    struct output_table table = {0};
+    if (!output_is_json()) {
+        output_table_open(&table, titles, 3);
+    }
+    for (size_t i = 0; i < response->n_perm; i++) {
+        print_permission(&table, response->perm[i], auth_access_name(response->perm[i]));
+    }
+    Strongroom__V1__RoleRulesRequest role = STRONGROOM__V1__ROLE_RULES_REQUEST__INIT;
+    enum sr_grpc_code code = SR_GRPC_OK;
+    struct sr_err err = {0};
+    role.role = request.role;
+    const Strongroom__V1__RoleRulesResponse *rules = (const void *)sr_remote_call(
+        &ctx->remote, SR_METHOD_AUTH_ROLE_RULES, REMOTE_READ, &role.base, &code, &err);
+    for (size_t i = 0; rules != NULL && i < rules->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = rules->rules[i];
+        print_permission(&table,
+                         &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
+                         auth_rule_name(rule));
+    }
+    output_table_close(&table);
+    return rules != NULL || code == SR_GRPC_UNIMPLEMENTED /* etcd */ ? EXIT_DONE
+                                                                     : sr_remote_fail(&ctx->remote,
+                                                                                      &err);
+}
+
+static int add_role(struct command_context *ctx)
+{
+    Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    request.name = ctx->args[0];
+    return auth_change(ctx, SR_METHOD_AUTH_ROLE_ADD, &request.base, "added");
+}
+
+static int delete_role(struct command_context *ctx)
+{
+    Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    request.role = ctx->args[0];
+    return auth_change(ctx, SR_METHOD_AUTH_ROLE_DELETE, &request.base, "deleted");
+}
+
+static int list_roles(struct command_context *ctx)
+{
+    Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
+    const Etcdserverpb__AuthRoleListResponse *response =
+        command_call(ctx, SR_METHOD_AUTH_ROLE_LIST, REMOTE_READ, &request.base);
+    return auth_print_names("roles", response->roles, response->n_roles);
+}
+
+const struct command role_commands[] = {
+    GROUP("role", "manage roles and their permissions",
+          "A role lists the keys that its users may read or write. The role root may access all "
+          "keys that are not protected. A change that widens access to protected keys is a pending "
+          "action: see `strongroom pending`."),
+    COMMAND("role add", "NAME", add_role, "create a role", "", REMOTE_OPTIONS),
+    COMMAND("role get", "NAME", get_role, "print the permissions of a role", "", REMOTE_OPTIONS),
+    COMMAND("role delete", "NAME", delete_role, "delete a role", "", REMOTE_OPTIONS),
+    COMMAND("role grant-permission", "NAME read|write|readwrite|erase KEY", grant_permission,
+            "grant a role access to keys",
+            "With erase, its users may request, cancel, and query the erasure of subjects in the "
+            "range.",
+            key_range_options, REMOTE_OPTIONS),
+    COMMAND("role revoke-permission", "NAME KEY", revoke_permission,
+            "revoke a permission, specified as it was granted", "",
+            OPTIONS(OPTION("--erase", "revoke erase, instead of read and write")),
+            key_range_options, REMOTE_OPTIONS),
+    COMMAND("role require-attribution", "NAME KEY", require_attribution,
+            "require a role's calls to name their end user and purpose",
+            "Denies the calls of the role's users that access these keys without on-behalf-of and "
+            "purpose.",
+            OPTIONS(OPTION("--remove", "remove the requirement")), key_range_options,
+            REMOTE_OPTIONS),
+    COMMAND("role list", "", list_roles, "list all roles", "", REMOTE_OPTIONS),
+    {0}};

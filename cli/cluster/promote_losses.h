@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Handles the losses of a promotion (decision 0203). The new cluster continues the log of one
+ * standby, the source, and merges later changes of users, holds, and erasures from the backups. A
+ * loss is a reason why it may lack some of those, such as a target that cannot be read.
+ *
+ * The source reads the targets, because the operator's machine need not have their credentials or a
+ * recovery key. The command gets consent before the standbys decide anything. The source then reads
+ * again when it starts the new cluster, so the command finally checks that nothing else was lost.
+ */
+#ifndef SR_CLI_CLUSTER_PROMOTE_LOSSES_H
+#define SR_CLI_CLUSTER_PROMOTE_LOSSES_H
+
+#include "cli/cluster/survey.h"
+#include "cli/util/consent.h"
+
+/* The error for a certificate whose revocation the standbys have missed. The promotion would merge
+ * that revocation, and the new cluster would reject the command before it could report the
+ * result. */
+#define PROMOTE_REVOKED_TEXT "the backups show that this certificate has been revoked: use another"
+
+/* Makes @source read the backups. Returns the response, which is valid until the next survey,
+ * or NULL with source->err set. After a timeout, the node continues, so call again with the same
+ * @run_id. */
+const Strongroom__V1__FailoverReadResponse *promote_read_backups(struct survey_peer *source,
+                                                                 uint64_t run_id);
+/* Replaces @losses by those of @response, prints them, and gets the operator's consent. @accepted
+ * is the digest from --accept, or NULL. Returns SR_REJECTED if the backups revoke the caller's
+ * certificate, and otherwise the errors of losses_get_consent. */
+int promote_get_consent(struct losses *losses, const Strongroom__V1__FailoverReadResponse *response,
+                        const char *accepted, struct sr_err *err);
+/* Warns of each loss in @merge that is not among the @accepted ones, and of changes that could not
+ * be applied. @merge is the new cluster's record of its merge, and may be NULL. Returns whether
+ * there was a warning. */
+bool promote_warn_of_further_losses(const Strongroom__PromotionMerge *merge,
+                                    const struct losses *accepted);
+
+#endif

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds and renews the certificates in a directory of `strongroom cluster init`, or in that of a CA
+ * (decision 0158).
+ */
+#ifndef SR_CLI_ENCRYPTION_ISSUED_H
+#define SR_CLI_ENCRYPTION_ISSUED_H
+
+#include <glob.h>
+#include <limits.h>
+#include <stdint.h>
+
+#include "cli/encryption/certificate.h"
+
+#define ISSUED_NAME_BYTES 256
+
+struct issued {
+    char path[PATH_MAX];   /* ends with ".crt"; its key ends with ".key" */
+    char ca_dir[PATH_MAX]; /* has ca.crt, and perhaps ca.key and ca.crl */
+    bool is_on_node;       /* it is DIR/NAME/tls/node.crt */
+    bool is_for_monitoring;
+    enum sr_certificate_kind kind;
+    char name[ISSUED_NAME_BYTES]; /* the common name */
+    char dns_names[SR_SAN_MAX][ISSUED_NAME_BYTES], addresses[SR_SAN_MAX][ISSUED_NAME_BYTES];
+    size_t dns_count, address_count;
+    bool has_other_names; /* which a renewal would lose, such as a SPIFFE ID */
+    int64_t expires_s;    /* since 1970 */
+    bool is_due;          /* less than 30 days, and a quarter of its lifetime, are left */
+    bool is_revoked;
+    bool has_valid_predecessor; /* it is revoked, but one from before a renewal still works */
+    bool is_foreign;            /* the CA in ca_dir has not issued it */
+};
+
+/* Follows a certificate's path in those of its earlier versions. */
+#define ISSUED_EARLIER ".[0-9]*"
+
+/* Finds the files whose paths are the literal @prefix and a match of the glob @pattern. Zero
+ * @ret first, and free it with globfree. */
+void issued_glob(const char *prefix, const char *pattern, glob_t *ret);
+/* Reads all certificates in @dir into the array @ret, which the caller frees with sr_free, also
+ * after a failure. SR_NOT_FOUND: there are none. SR_INVALID: a file cannot be read. */
+int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct sr_err *err);
+/* Checks that @one can be renewed with the key file @ca_key, or with ca.key if that is NULL.
+ * SR_INVALID, or as issuer_open. */
+int issued_check(const struct issued *one, const char *ca_key, struct sr_err *err);
+/* Replaces the certificate, and the key if it is a node's, and keeps the old certificate as PATH.N,
+ * so that it can be revoked. Updates expires_s. Repeat it after an interruption. Fails as
+ * sr_certificate_make. */
+int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct sr_err *err);
+
+#endif

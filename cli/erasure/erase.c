@@ -1,0 +1,490 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom erase` and its commands, and the part of `strongroom pending` that cancels
+ * or confirms an erasure. Each change waits until it has reached all members and backup targets.
+ *
+ * A user with only the rule `erase` may not call Erasure.Status, which is about all subjects. So
+ * the commands rely on Erasure.Query, and add the key holders only for callers that may see them.
+ * See docs/operations/erasure.md.
+ */
+#include "cli/erasure/erase.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/access/witness.h"
+#include "cli/core/command.h"
+#include "cli/erasure/erase_list.h"
+#include "cli/erasure/erase_print.h"
+#include "cli/rpc/remote.h"
+#include "cli/util/output.h"
+#include "cli/util/progress.h"
+#include "cli/util/text.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/limits.h"
+#include "proto/message.h"
+
+#define NAME         "strongroom erase"
+#define POLL_MS      200
+#define WAIT_SECONDS 120
+
+struct erase {
+    const char *command; /* for messages */
+    struct sr_remote *remote;
+    char *subject;
+    char *reason;
+    bool assume_yes;
+    bool cancels;
+    bool confirms;
+    bool may_read_status;
+    int64_t wait_seconds;
+    const Strongroom__V1__ErasureStatusResponse *status; /* the latest */
+    struct sr_err err;
+};
+
+static Strongroom__V1__ErasureStatusResponse *
+get_status(struct sr_remote *remote, ProtobufCBinaryData hidden_after, struct sr_err *err)
+{
+    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
+    request.hidden_after = hidden_after;
+    Strongroom__V1__ErasureStatusResponse *status = (void *)sr_remote_call(
+        remote, SR_METHOD_ERASURE_STATUS, REMOTE_READ, &request.base, NULL, err);
+    if (status != NULL && status->state == NULL) {
+        (void)sr_err_set(err, SR_FORMAT, "the response has no erasure state");
+        return NULL;
+    }
+    return status;
+}
+
+/* Fetches the erasure status, which invalidates earlier responses. */
+static bool fetch_status(struct erase *erase)
+{
+    sr_arena_reset(&erase->remote->arena);
+    erase->status = get_status(erase->remote, (ProtobufCBinaryData){0}, &erase->err);
+    return erase->status != NULL;
+}
+
+const Strongroom__V1__ErasureStatusResponse *
+erase_each_hidden(struct sr_remote *remote,
+                  void (*visit)(void *arg, const Strongroom__HiddenSubject *hidden), void *arg,
+                  struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf after = {0};
+    for (;;) {
+        sr_arena_reset(&remote->arena);
+        const Strongroom__V1__ErasureStatusResponse *page =
+            get_status(remote, (ProtobufCBinaryData){after.size, after.data}, err);
+        for (size_t i = 0; page != NULL && i < page->n_hidden; i++) {
+            visit(arg, page->hidden[i]);
+            sr_buf_clear(&after);
+            sr_buf_append(&after, page->hidden[i]->subject.data, page->hidden[i]->subject.len);
+        }
+        if (page == NULL || !page->more_hidden) {
+            return page;
+        }
+    }
+}
+
+static void print_hidden(void *list, const Strongroom__HiddenSubject *hidden)
+{
+    json_array_append_new(list, erase_print_hidden(hidden, false));
+}
+
+/* Invalidates earlier responses. Returns NULL as sr_remote_call does. */
+static const Strongroom__V1__ErasureQueryResponse *query(struct erase *erase, const char *subject)
+{
+    Strongroom__V1__ErasureQueryRequest request = STRONGROOM__V1__ERASURE_QUERY_REQUEST__INIT;
+    request.subject = sr_binary_from(sr_bytes_of(subject));
+    sr_arena_reset(&erase->remote->arena);
+    return (const void *)sr_remote_call(erase->remote, SR_METHOD_ERASURE_QUERY, REMOTE_READ,
+                                        &request.base, NULL, &erase->err);
+}
+
+/* Returns the number of the incomplete erasure of @subject, or the highest if @state omits it. */
+static uint64_t number_of(const Strongroom__ErasureState *state, const char *subject)
+{
+    for (size_t i = state->n_pending; i-- > 0;) {
+        if (sr_bytes_equal(sr_bytes_from(state->pending[i]->subject), sr_bytes_of(subject))) {
+            return state->pending[i]->number;
+        }
+    }
+    return state->erasures;
+}
+
+static int print_subject_status(struct command_context *ctx, const char *subject)
+{
+    struct erase erase = {.remote = command_remote(ctx)};
+    const Strongroom__V1__ErasureQueryResponse *found = query(&erase, subject);
+    if (found == NULL) {
+        return sr_remote_fail(erase.remote, &erase.err);
+    }
+    json_t *result = erase_print_state(subject, found);
+    if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING &&
+        found->may_read_status && fetch_status(&erase)) {
+        uint64_t number = number_of(erase.status->state, subject);
+        json_object_set_new(result, "holders", erase_print_holders(erase.status, number));
+        json_object_set_new(result, "former_holders", erase_print_former(erase.status, number));
+    }
+    output_result(result, "%s", "");
+    return EXIT_DONE;
+}
+
+static int run_status(struct command_context *ctx)
+{
+    if (ctx->args[0] != NULL) {
+        return print_subject_status(ctx, ctx->args[0]);
+    }
+    struct sr_remote *remote = command_remote(ctx);
+    json_t *hidden = json_array();
+    const Strongroom__V1__ErasureStatusResponse *status =
+        erase_each_hidden(remote, print_hidden, hidden, &ctx->err);
+    if (status == NULL) {
+        json_decref(hidden);
+        return sr_remote_fail(remote, &ctx->err);
+    }
+    erase_print_status(status, hidden);
+    return EXIT_DONE;
+}
+
+/* ---- Erasing ---- */
+
+/* Prompts the user to type @expected, which is @what. */
+static bool is_confirmed(const char *what, const char *expected)
+{
+    char line[SR_KEY_BYTES_MAX + 2] = "";
+    if (isatty(STDIN_FILENO) != 1) {
+        return false;
+    }
+    fprintf(
+        stderr,
+        "Once their key is destroyed, no backup can bring these records back.\nType %s: ", what);
+    if (fgets(line, sizeof(line), stdin) == NULL) {
+        return false;
+    }
+    line[strcspn(line, "\n")] = 0;
+    return strcmp(line, expected) == 0;
+}
+
+static int await_witnesses(struct erase *erase, json_t *result)
+{
+    bool is_witnessed =
+        witness_wait(erase->remote, (uint64_t)erase->wait_seconds * 1000, &erase->err);
+    json_object_set_new(result, "uploaded", json_boolean(is_witnessed));
+    json_object_set_new(result, "complete", json_false());
+    output_result(result, "%s",
+                  erase->cancels ? ""
+                                 : "until then, `strongroom pending cancel` undoes this, and a "
+                                   "second administrator can run `strongroom pending confirm`\n");
+    return is_witnessed || erase->wait_seconds == 0 ? EXIT_DONE
+                                                    : witness_fail(erase->remote, &erase->err);
+}
+
+/* Whether erasure @number waits for former key holders, and for nothing that the cluster can do. */
+static bool needs_wipe(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
+{
+    for (size_t i = 0; status != NULL && i < status->n_former_holders; i++) {
+        if (status->former_holders[i]->destroyed < number) {
+            return status->destroyed >= number;
+        }
+    }
+    return false;
+}
+
+/* Whether erasure @number, which is that of @subject, is complete. False if the call fails. */
+static bool poll_completion(struct erase *erase, uint64_t number, const char *subject)
+{
+    if (erase->may_read_status) {
+        return fetch_status(erase) && erase->status->state->completed >= number;
+    }
+    const Strongroom__V1__ErasureQueryResponse *found =
+        subject != NULL ? query(erase, subject) : NULL;
+    return found != NULL && found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+}
+
+static int await_completion(struct erase *erase, uint64_t number, const char *subject,
+                            json_t *result)
+{
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
+    bool is_complete = false;
+    while (!(is_complete = poll_completion(erase, number, subject)) &&
+           !needs_wipe(erase->status, number) && sr_clock_monotonic_ns() < deadline_ns) {
+        progress_show("waiting until all members and targets have destroyed the key");
+        (void)usleep(POLL_MS * 1000);
+    }
+    progress_clear();
+    json_object_set_new(result, "holders", erase_print_holders(erase->status, number));
+    json_object_set_new(result, "former_holders", erase_print_former(erase->status, number));
+    json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
+    json_object_set_new(result, "complete", json_boolean(is_complete));
+    output_result(result,
+                  "%s. The names of the records stay in backups and in the audit log,\n"
+                  "and any indexed values on the nodes until their data keys are rotated\n",
+                  is_complete ? "complete" : "not complete yet");
+    if (needs_wipe(erase->status, number)) {
+        output_warning("the erasure is not complete until the former key holders are wiped");
+        return EXIT_DONE;
+    }
+    if (is_complete || erase->wait_seconds == 0) {
+        return EXIT_DONE;
+    }
+    return output_failure(erase->command, EXIT_UNKNOWN,
+                          "see docs/operations/erasure.md, and follow it with `" NAME " status`",
+                          "the records are deleted, but their key is not destroyed everywhere yet");
+}
+
+/* Returns where a confirmation prints the requests, or NULL. Only a prompt needs them as text
+ * beside JSON. */
+static FILE *review_stream(const struct erase *erase)
+{
+    if (!erase->confirms || (output_is_json() && erase->assume_yes)) {
+        return NULL;
+    }
+    return erase->assume_yes ? stdout : stderr;
+}
+
+/* Checks all subjects and prompts the user, before any is changed. Returns the exit code. */
+static int check_subjects(struct command_context *ctx, struct erase *erase, struct erase_list *list)
+{
+    int code = erase_list_query(list, ctx, review_stream(erase));
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    erase->may_read_status = list->may_read_status;
+    if (erase->confirms) { /* a request that is made during the prompt was not reviewed */
+        list->revision =
+            list->last_request > 0 ? list->last_request : 1; /* 0 would skip the check */
+    }
+    if (list->legacy_revision > 0 && !erase->cancels) {
+        output_warning(
+            "values that were written up to revision %" PRId64
+            " are older than the pattern. If the subject has any, destroying its key "
+            "compacts the history of ALL records, and backups keep them until they expire",
+            list->legacy_revision);
+    }
+    size_t count = list->count;
+    char number[24];
+    char what[64];
+    (void)snprintf(number, sizeof(number), "%zu", count);
+    (void)snprintf(what, sizeof(what), "the number of subjects (%zu)", count);
+    if (erase->cancels || erase->assume_yes ||
+        (erase->subject != NULL ? is_confirmed("the subject again", erase->subject)
+                                : is_confirmed(what, number))) {
+        return EXIT_DONE;
+    }
+    return output_failure(erase->command, EXIT_USAGE, "confirm it at a terminal, or use --yes",
+                          "nothing was erased");
+}
+
+static enum sr_method_id method_of(const struct erase *erase)
+{
+    return erase->cancels    ? SR_METHOD_ERASURE_CANCEL
+           : erase->confirms ? SR_METHOD_ERASURE_CONFIRM
+                             : SR_METHOD_ERASURE_ERASE;
+}
+
+/* Without @path, the subjects are those that are due. */
+static int erase_listed(struct command_context *ctx, struct erase *erase, const char *path)
+{
+    SR_AUTO(erase_list_close) struct erase_list list = {0};
+    if (path == NULL) {
+        erase_list_fetch_due(&list, ctx);
+    } else if (erase_list_read(&list, path, &erase->err) != SR_OK) {
+        return command_usage(ctx, "--from: %s", erase->err.text);
+    }
+    if (list.count == 0 || erase->reason == NULL) {
+        return EXIT_DONE;
+    }
+    int code = check_subjects(ctx, erase, &list);
+    if (code == EXIT_DONE && erase->may_read_status) {
+        if (!fetch_status(erase)) {
+            return sr_remote_fail(erase->remote, &erase->err);
+        }
+        /* A repeated command also waits for the changes of the first. */
+        list.last_erasure = erase->status->state->erasures;
+    }
+    code = code == EXIT_DONE ? erase_list_send(&list, ctx, method_of(erase), erase->reason) : code;
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    if (list.empty > 0 && !erase->cancels) {
+        output_warning("%zu subjects had no current records: check their spelling", list.empty);
+    }
+    if (list.retained > 0 && !erase->cancels) {
+        output_warning("the retention period of %zu subjects has not ended", list.retained);
+    }
+    output_result(NULL, "%s: %zu subjects with %" PRIu64 " records\n",
+                  erase->cancels     ? "canceled"
+                  : list.hidden == 0 ? "erased"
+                                     : "hidden",
+                  list.changed, list.records);
+    json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
+                               (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
+                               (json_int_t)list.skipped);
+    code = list.hidden == 0 && !erase->cancels
+               ? await_completion(erase, list.last_erasure, list.last_subject, result)
+               : await_witnesses(erase, result);
+    size_t were_done = erase->cancels ? list.visible : list.erased;
+    if (list.skipped > were_done) {
+        return output_failure(
+            erase->command, EXIT_FAILED,
+            "`strongroom audit search --operation erasure` shows what happened to them",
+            "%zu subjects were not hidden, and are %s", list.skipped - were_done,
+            erase->cancels ? "already erased" : "NOT erased");
+    }
+    return code;
+}
+
+static int erase_subject(struct command_context *ctx, struct erase *erase)
+{
+    SR_AUTO(erase_list_close) struct erase_list list = {0};
+    erase_list_set(&list, erase->subject);
+    int code = check_subjects(ctx, erase, &list);
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = (ProtobufCBinaryData){strlen(erase->subject), (uint8_t *)erase->subject};
+    request.reason = erase->reason;
+    request.unchanged_since = list.revision;
+    const Strongroom__V1__EraseResponse *response =
+        (const Strongroom__V1__EraseResponse *)sr_remote_call(
+            erase->remote, method_of(erase), REMOTE_CHANGE, &request.base, NULL, &erase->err);
+    if (response != NULL && response->hidden != NULL) {
+        if (!erase->cancels && response->hidden->records == 0) {
+            output_warning("this subject has no current records: check the spelling");
+        }
+        return await_witnesses(erase, erase_print_hidden(response->hidden, erase->cancels));
+    }
+    if (response == NULL || response->erasure == NULL) {
+        return sr_remote_fail(erase->remote, &erase->err);
+    }
+    if (!response->erasure->had_key && response->erasure->records == 0) {
+        output_warning("this subject had neither a key nor records: check the spelling");
+    }
+    return await_completion(erase, response->erasure->number, erase->subject,
+                            erase_print_entry("erased", response->erasure));
+}
+
+/* Reads the argument and the options that these commands share. */
+static struct erase erase_of(const struct command_context *ctx)
+{
+    return (struct erase){.command = ctx->command,
+                          .subject = ctx->args[0],
+                          .reason = sr_unconst(option_text(ctx, "--reason", NULL)),
+                          .assume_yes = option_is_set(ctx, "--yes"),
+                          .wait_seconds = option_number(ctx, "--wait", WAIT_SECONDS)};
+}
+
+/* Whether the command has a reason, and either a subject or a file of subjects. */
+static bool is_complete_request(const struct command_context *ctx, const struct erase *erase)
+{
+    return erase->reason != NULL && (erase->subject != NULL) != option_is_set(ctx, "--from");
+}
+
+static int change_subjects(struct command_context *ctx, struct erase *erase)
+{
+    erase->remote = command_remote(ctx);
+    if (erase->subject == NULL) {
+        return erase_listed(ctx, erase, option_text(ctx, "--from", NULL));
+    }
+    return erase_subject(ctx, erase);
+}
+
+int erase_decide(struct command_context *ctx, bool confirms)
+{
+    struct erase erase = erase_of(ctx);
+    erase.confirms = confirms;
+    erase.cancels = !confirms;
+    if (!is_complete_request(ctx, &erase)) {
+        return command_usage(
+            ctx,
+            "specify the number of an action, or else a subject or --from FILE with --reason TEXT");
+    }
+    return change_subjects(ctx, &erase);
+}
+
+static int run_erase(struct command_context *ctx)
+{
+    struct erase erase = erase_of(ctx);
+    if (!is_complete_request(ctx, &erase)) {
+        return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT, or one of "
+                                  "the commands status, due, and wiped");
+    }
+    return change_subjects(ctx, &erase);
+}
+
+static int run_due(struct command_context *ctx)
+{
+    struct erase erase = erase_of(ctx);
+    erase.remote = command_remote(ctx);
+    return erase_listed(ctx, &erase, NULL);
+}
+
+static int run_wiped(struct command_context *ctx)
+{
+    int64_t id = 0;
+    if (!text_to_id(ctx->args[0], &id)) {
+        return command_usage(ctx, "ID must be that of a former key holder in `" NAME " status`");
+    }
+    Strongroom__V1__RecordWipeRequest request = STRONGROOM__V1__RECORD_WIPE_REQUEST__INIT;
+    request.id = (uint64_t)id;
+    request.reason = sr_unconst(option_text(ctx, "--reason", NULL));
+    (void)command_call(ctx, SR_METHOD_ERASURE_RECORD_WIPE, REMOTE_CHANGE, &request.base);
+    output_result(json_pack("{so}", "wiped", sr_json_id(request.id)),
+                  "recorded that %016" PRIx64 " was wiped\n", request.id);
+    return EXIT_DONE;
+}
+
+#define YES_OPTION OPTION("--yes", "do not prompt for confirmation")
+
+/* Every subject ends with a slash (sr_subject_pattern_is_valid), so none is the name of a command.
+ */
+const struct command erase_commands[] = {
+    COMMAND(
+        "erase", "[SUBJECT]", run_erase, "permanently erase a subject, including from backups",
+        "Hides the records of a subject, such as person/4711/. After erasure.grace_period "
+        "(default: 7 days), or when a second administrator runs `strongroom pending confirm`, the "
+        "records are deleted and "
+        "the key of their values is destroyed. This is irreversible and applies to all backups. "
+        "Backups keep the names of the records, and values that were written before their pattern "
+        "was added to erasure.subjects. Until then, `strongroom pending cancel` makes the subject "
+        "visible again.\n"
+        "Exits with 5 if the change has not reached all members and backup targets in time. The "
+        "cluster continues on its own. The command does not wait for former key holders, such as "
+        "removed members, but the erasure is not complete until they are wiped.\n"
+        "A subject ends with a slash, and the commands below do not. In a script, put an unchecked "
+        "SUBJECT last, after `--`, so that it is never taken for a command.",
+        OPTIONS(OPTION("--reason TEXT", "recorded permanently in the audit log; required"),
+                OPTION("--from FILE",
+                       "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
+                YES_OPTION, ERASE_WAIT_OPTION),
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase status", "[SUBJECT]", run_status,
+        "print the progress of erasures, or of one subject's",
+        "With SUBJECT, prints the state of its last erasure, and whether it is held. That needs "
+        "only the permission to erase it.\n"
+        "Otherwise, prints the subject patterns, the hidden subjects, the members and targets that "
+        "may "
+        "still have a destroyed key, the former key holders, and the backups with readable copies.",
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase due", "", run_due, "list or erase the subjects whose retention has expired",
+        "Lists the subjects whose last write is older than their storage.retention. With "
+        "--reason, also erases them, as `strongroom erase` does.",
+        OPTIONS(OPTION("--reason TEXT", "erase them, and record this permanently in the audit log"),
+                YES_OPTION, ERASE_WAIT_OPTION),
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase wiped", "ID", run_wiped, "record that a former key holder was wiped",
+        "States that the former key holder ID, which `strongroom erase status` lists, no longer "
+        "has any subject key. The cluster cannot verify that.",
+        OPTIONS(
+            OPTION("--reason TEXT", "recorded permanently in the audit log", .is_required = true)),
+        REMOTE_OPTIONS),
+    {0}};

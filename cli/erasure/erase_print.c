@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Prints erasures and their status.
+ */
+#include "cli/erasure/erase_print.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/rfc3339.h"
+#include "cli/util/output.h"
+#include "cli/util/text.h"
+
+json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; status != NULL && i < status->n_holders; i++) {
+        const Strongroom__V1__KeyHolder *holder = status->holders[i];
+        const char *kind = holder->is_target ? "target" : "member";
+        bool is_done = holder->destroyed >= number;
+        json_array_append_new(list, json_pack("{ss ss sb ss}", "kind", kind, "name", holder->name,
+                                              "destroyed", is_done, "error", holder->error));
+        output_result(NULL, "  %s %-12s %s%s%s\n", kind, holder->name,
+                      is_done ? "has no erased key" : "MAY STILL HAVE AN ERASED KEY",
+                      holder->error[0] != 0 ? ": " : "", holder->error);
+    }
+    return list;
+}
+
+const char *erase_copy_kind(const Strongroom__KeyCopy *copy)
+{
+    static const char *const kinds[] = {"location", "member", "cluster"};
+    return (size_t)copy->kind < sizeof(kinds) / sizeof(kinds[0]) ? kinds[copy->kind] : "others";
+}
+
+json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; status != NULL && i < status->n_former_holders; i++) {
+        const Strongroom__KeyCopy *copy = status->former_holders[i];
+        bool is_done = copy->destroyed >= number;
+        if (i == 0) {
+            output_result(NULL, "former key holders: wipe each, then run `strongroom erase wiped "
+                                "ID --reason TEXT`\n");
+        }
+        json_array_append_new(list, json_pack("{so ss ss sb}", "id", sr_json_id(copy->id), "kind",
+                                              erase_copy_kind(copy), "name", copy->name,
+                                              "destroyed", is_done));
+        output_result(NULL, "  %016" PRIx64 " %-8s %-12s %s\n", copy->id, erase_copy_kind(copy),
+                      copy->name,
+                      is_done ? "will block the next erasure" : "MAY STILL HAVE AN ERASED KEY");
+    }
+    return list;
+}
+
+static void print_escaped(FILE *out, const char *label, struct strongroom_bytes text)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
+    sr_buf_append_text(&shown, label);
+    (void)text_escape(text, false, &shown);
+    (void)fwrite(shown.data, 1, shown.size, out);
+}
+
+static void print_retention(FILE *out, uint64_t until_ms)
+{
+    char until[SR_RFC3339_CHARS];
+    if (until_ms == 0) {
+        fputs("  retention: none\n", out);
+    } else if (until_ms > sr_clock_wall_ms()) {
+        fprintf(out, "  retention: NOT ENDED, retained until %s\n",
+                sr_rfc3339_text(until_ms, until));
+    } else {
+        fprintf(out, "  retention: ended at %s\n", sr_rfc3339_text(until_ms, until));
+    }
+}
+
+static void print_details(FILE *out, const Strongroom__HiddenSubject *request)
+{
+    print_escaped(out, "  reason:    ", strongroom_text(request->reason));
+    fprintf(out, "\n  records:   %" PRIu64 " current, and all earlier versions\n",
+            request->records);
+    print_retention(out, request->retained_until_ms);
+    (void)fflush(out);
+}
+
+void erase_print_review(FILE *out, const Strongroom__HiddenSubject *request)
+{
+    print_escaped(
+        out, "erasure of ",
+        (struct strongroom_bytes){(const char *)request->subject.data, request->subject.len});
+    print_escaped(out, ", requested by ", strongroom_text(request->requester));
+    fputc('\n', out);
+    print_details(out, request);
+}
+
+void erase_print_details(json_t *object, const Strongroom__HiddenSubject *request)
+{
+    text_to_json(object, "reason", strongroom_text(request->reason));
+    json_object_set_new(object, "records", json_integer((json_int_t)request->records));
+    json_object_set_new(object, "retained_until_ms",
+                        json_integer((json_int_t)request->retained_until_ms));
+    if (!output_is_json()) {
+        print_details(stdout, request);
+    }
+}
+
+void erase_print_retention(json_t *object, uint64_t until_ms)
+{
+    json_object_set_new(object, "retained_until_ms", json_integer((json_int_t)until_ms));
+    if (!output_is_json()) {
+        print_retention(stdout, until_ms);
+    }
+}
+
+json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entry)
+{
+    struct strongroom_bytes subject = {(const char *)entry->subject.data, entry->subject.len};
+    if (!output_is_json()) {
+        printf("%s ", word);
+        text_print(subject, false);
+        printf(": erasure %" PRIu64 ", %" PRIu64 " records deleted at revision %" PRId64 "\n",
+               entry->number, entry->records, entry->revision);
+        if (entry->compacted) {
+            printf("  it had values older than its pattern: the history of ALL records was "
+                   "compacted\n");
+        }
+        (void)fflush(stdout);
+    }
+    json_t *result = json_pack("{sI sI sI sI sb sb}", "number", (json_int_t)entry->number,
+                               "records", (json_int_t)entry->records, "revision",
+                               (json_int_t)entry->revision, "time_ms", (json_int_t)entry->time_ms,
+                               "had_key", entry->had_key, "compacted", entry->compacted);
+    erase_print_retention(result, entry->retained_until_ms);
+    return text_to_json(result, "subject", subject);
+}
+
+json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canceled)
+{
+    struct strongroom_bytes subject = {(const char *)hidden->subject.data, hidden->subject.len};
+    char due[SR_RFC3339_CHARS];
+    if (!output_is_json()) {
+        fputs(is_canceled ? "canceled " : "hidden ", stdout);
+        text_print(subject, false);
+        printf(": %" PRIu64 " records, %s at revision %" PRId64, hidden->records,
+               is_canceled ? "visible again" : "hidden", hidden->revision);
+        if (!is_canceled) {
+            fputs(" by ", stdout);
+            text_print((struct strongroom_bytes){hidden->requester, strlen(hidden->requester)},
+                       false);
+            printf("; end of the grace period: %s", sr_rfc3339_text(hidden->due_ms, due));
+        }
+        putchar('\n');
+        (void)fflush(stdout);
+    }
+    json_t *result =
+        json_pack("{sb sI sI sI sI}", "hidden", !is_canceled, "records",
+                  (json_int_t)hidden->records, "revision", (json_int_t)hidden->revision, "time_ms",
+                  (json_int_t)hidden->time_ms, "due_ms", (json_int_t)hidden->due_ms);
+    if (!is_canceled) {
+        erase_print_details(result, hidden);
+    }
+    result = text_to_json(result, "requester",
+                          (struct strongroom_bytes){hidden->requester, strlen(hidden->requester)});
+    return text_to_json(result, "subject", subject);
+}
+
+json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQueryResponse *found)
+{
+    const char *state = "none";
+    const char *meaning = "no erasure is requested";
+    if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING) {
+        state = "destroying";
+        meaning = "the records are deleted, but their key is not destroyed everywhere yet";
+    } else if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE) {
+        state = "complete";
+        meaning = "the erasure is complete; it does not cover records that were written afterward";
+    }
+    json_t *result = NULL;
+    if (found->request != NULL) {
+        state = "hidden";
+        result = erase_print_hidden(found->request, false);
+    } else {
+        result = text_to_json(json_object(), "subject", strongroom_text(subject));
+        if (!output_is_json()) {
+            text_print(strongroom_text(subject), false);
+            printf(": %s\n", meaning);
+        }
+    }
+    output_result(NULL, "%s", found->held ? "  it is under a legal hold\n" : "");
+    json_object_set_new(result, "state", json_string(state));
+    json_object_set_new(result, "held", json_boolean(found->held));
+    return result;
+}
+
+uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *status)
+{
+    uint64_t last_ms = 0;
+    for (size_t i = 0; i < status->n_readable_backups; i++) {
+        uint64_t expires_ms = status->readable_backups[i]->expires_ms;
+        if (expires_ms == 0) {
+            return 0;
+        }
+        last_ms = expires_ms > last_ms ? expires_ms : last_ms;
+    }
+    return last_ms;
+}
+
+static json_t *print_superseded(const Strongroom__V1__ReadableBackup *backup)
+{
+    char date[SR_RFC3339_CHARS];
+    output_result(NULL,
+                  "  target %-12s the backups of the superseded cluster %016" PRIx64 ", until %s\n",
+                  backup->target, backup->cluster_id,
+                  backup->expires_ms != 0 ? sr_rfc3339_text(backup->expires_ms, date)
+                                          : "`strongroom backup discard` lets them expire");
+    return json_pack("{ss ss so sI}", "target", backup->target, "type", "superseded", "cluster",
+                     sr_json_id(backup->cluster_id), "expires_ms", (json_int_t)backup->expires_ms);
+}
+
+json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status)
+{
+    json_t *list = json_array();
+    char date[SR_RFC3339_CHARS];
+    if (status == NULL || status->state->legacy == NULL) {
+        return list;
+    }
+    if (status->n_readable_backups > 0) {
+        output_result(NULL,
+                      "these backups MAY HOLD READABLE VALUES of erased subjects, from before "
+                      "their pattern; the last expires by %s\n",
+                      sr_rfc3339_text(erase_last_expiry_ms(status), date));
+    }
+    for (size_t i = 0; i < status->n_readable_backups; i++) {
+        const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
+        if (backup->cluster_id != 0) {
+            json_array_append_new(list, print_superseded(backup));
+            continue;
+        }
+        char name[48] = "incremental backups up to";
+        if (backup->sequence != 0) {
+            (void)snprintf(name, sizeof(name), "full backup %" PRIu64 " of", backup->sequence);
+        }
+        json_array_append_new(list, json_pack("{ss ss sI sI sI}", "target", backup->target, "type",
+                                              backup->sequence != 0 ? "full" : "incremental",
+                                              "sequence", (json_int_t)backup->sequence, "revision",
+                                              (json_int_t)backup->revision, "expires_ms",
+                                              (json_int_t)backup->expires_ms));
+        output_result(NULL, "  target %-12s %s revision %" PRId64 ", until %s\n", backup->target,
+                      name, backup->revision, sr_rfc3339_text(backup->expires_ms, date));
+    }
+    for (size_t i = 0; i < status->state->n_previous_clusters; i++) {
+        output_result(NULL,
+                      "backups of the previous cluster %016" PRIx64
+                      " may hold readable values of erased subjects\n",
+                      status->state->previous_clusters[i]);
+    }
+    return list;
+}
+
+void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden)
+{
+    const Strongroom__ErasureState *state = status->state;
+    json_t *patterns = json_array();
+    json_t *pending = json_array();
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        const Strongroom__SubjectPattern *pattern = state->patterns[i];
+        json_array_append_new(patterns, json_pack("{ss sI}", "pattern", pattern->text,
+                                                  "after_revision", (json_int_t)pattern->revision));
+        output_result(
+            NULL, "pattern %s: values after revision %" PRId64 " are encrypted with subject keys\n",
+            pattern->text, pattern->revision);
+    }
+    output_result(NULL, "%s%" PRIu64 " subjects, %" PRIu64 " erasures, %" PRIu64 " complete\n",
+                  state->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,
+                  state->erasures, state->completed);
+    for (size_t i = 0; i < state->n_pending; i++) {
+        json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
+    }
+    json_t *holders = erase_print_holders(status, state->erasures);
+    json_t *former = erase_print_former(status, state->erasures);
+    json_t *readable = erase_print_readable(status);
+    output_result(json_pack("{so sI sI sI sI so so so so so sI}", "patterns", patterns,
+                            "grace_period_ms", (json_int_t)status->grace_period_ms, "subjects",
+                            (json_int_t)status->subjects, "erasures", (json_int_t)state->erasures,
+                            "completed", (json_int_t)state->completed, "hidden", hidden, "pending",
+                            pending, "holders", holders, "former_holders", former,
+                            "readable_backups", readable, "readable_until_ms",
+                            (json_int_t)erase_last_expiry_ms(status)),
+                  "");
+}

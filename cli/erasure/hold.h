@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists the legal holds, for the command and the report.
+ */
+#ifndef SR_CLI_ERASURE_HOLD_H
+#define SR_CLI_ERASURE_HOLD_H
+
+#include "cli/core/command.h"
+#include "proto/policy.pb-c.h"
+
+/* Calls @visit for each hold, in the order of the subjects and cases. False, with @err, if a call
+ * fails. */
+bool hold_each(struct sr_remote *remote,
+               void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold), void *arg,
+               struct sr_err *err);
+
+#endif

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom history`.
+ */
+#include <inttypes.h>
+
+#include "base/rfc3339.h"
+#include "cli/core/command.h"
+#include "cli/kv/records.h"
+
+#define PAGE_CHANGES_MAX 1000
+#define ROWS_MAX         1000 /* of one table, to bound its memory */
+
+static void add_row(struct output_table *table, const struct strongroom_change *change,
+                    bool has_key)
+{
+    static const char *const titles[] = {"TIME",   "REVISION",     "CHANGE",  "SIZE",
+                                         "AUTHOR", "ON BEHALF OF", "PURPOSE", "KEY"};
+    char time[SR_RFC3339_CHARS];
+    if (table->rows == 0 || table->rows > ROWS_MAX) {
+        output_table_close(table);
+        output_table_open(table, titles, has_key ? 8 : 7);
+    }
+    output_table_row(table);
+    output_table_set(table, 0, "%s", sr_rfc3339_text(change->time_ms, time));
+    output_table_set(table, 1, "%" PRId64, change->record.mod_revision);
+    output_table_set(table, 2, "%s",
+                     change->is_delete             ? "deleted"
+                     : change->record.version == 1 ? "created"
+                                                   : "updated");
+    output_table_set(table, 3, "%" PRIu64, change->size);
+    const char *texts[] = {change->author, change->on_behalf_of, change->purpose};
+    for (size_t i = 0; i < 3; i++) {
+        output_table_add(table, 4 + i, strongroom_text(*texts[i] != 0 ? texts[i] : "-"));
+    }
+    if (has_key) {
+        output_table_add(table, 7, change->record.key);
+    }
+}
+
+/* Prints the pages. Returns how many changes they had; ctx->result is that of the last call. */
+static int64_t print_pages(struct command_context *ctx, bool has_values)
+{
+    struct strongroom_options options = ctx->options;
+    int64_t limit = options.limit > 0 ? options.limit : INT64_MAX;
+    struct strongroom *client = command_client(ctx);
+    SR_AUTO(output_table_close) struct output_table table = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    int64_t printed = 0;
+    options.flags |= has_values ? 0 : STRONGROOM_KEYS_ONLY;
+    do {
+        options.limit = limit - printed < PAGE_CHANGES_MAX ? limit - printed : PAGE_CHANGES_MAX;
+        (void)strongroom_history(client, command_arg(ctx, 0), text_of(&token), &options,
+                                 command_result(ctx));
+        for (size_t i = 0; i < ctx->result->change_count; i++, printed++) {
+            if (output_is_json()) {
+                output_object(records_change_json(&ctx->result->changes[i], has_values));
+            } else {
+                add_row(&table, &ctx->result->changes[i], options.flags & STRONGROOM_PREFIX);
+            }
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, ctx->result->page_token.data, ctx->result->page_token.size);
+    } while (ctx->result->more && printed < limit && !ferror(stdout));
+    return printed;
+}
+
+static int show_history(struct command_context *ctx)
+{
+    bool has_values = option_is_set(ctx, "--values");
+    if (has_values && !output_is_json()) {
+        return command_usage(ctx, "--values requires --json; or use `get KEY --revision N`");
+    }
+    int64_t printed = print_pages(ctx, has_values);
+    if (ctx->result->code != STRONGROOM_OK) {
+        return command_fail(ctx);
+    }
+    return printed > 0 ? EXIT_DONE
+                       : output_failure(ctx->command, EXIT_NOT_FOUND,
+                                        "check the key; older changes are only in backups",
+                                        "no change is retained");
+}
+
+const struct command history_commands[] = {
+    COMMAND("history", "KEY", show_history, "list the changes of a record",
+            "Lists the retained changes of a record, newest first, with their commit times. The "
+            "author, end user, and purpose come from the audit log, if you may read it. Exits with "
+            "3 if there is no change.\n"
+            "`strongroom get KEY --revision N` or `--at TIME` prints a value of that time.",
+            OPTIONS(OPTION("--prefix", "all keys that start with KEY, including deleted ones"),
+                    OPTION("--limit N", "list at most N changes", .min = 1, .max = INT64_MAX),
+                    OPTION("--values", "include the values; requires --json")),
+            REMOTE_OPTIONS),
+    {0}};

@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom import`. A file is read twice, so that an invalid line is found before
+ * anything is written. A pipe can be read only once.
+ */
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/hex.h"
+#include "cli/kv/loader.h"
+#include "proto/blob.h"
+#include "storage/encryption/evp.h"
+
+#define CHUNK_BYTES    65536
+#define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
+#define IDLE_FLUSH_MS  50 /* a partial batch is sent after this long without input */
+
+/* The state of one read of the input. */
+struct pass {
+    struct command_context *ctx;
+    int fd;
+    struct loader *loader; /* NULL: validate only */
+    struct progress checked;
+    int64_t lines;
+    int64_t leased; /* skipped records */
+    struct sr_buf key;
+    struct sr_buf value;
+    /* The last blob. Its lines of data follow it, in order. */
+    json_int_t blob_size;
+    json_int_t blob_offset;
+    bool uploads_blob;
+    struct sr_buf digest; /* in hexadecimal; empty: none was given */
+    struct sr_buf unhashed;
+    struct sr_buf hashes; /* of its chunks */
+};
+
+static bool has_type(const json_t *object, const char *type)
+{
+    const char *text = json_string_value(json_object_get(object, "type"));
+    return text != NULL && strcmp(text, type) == 0;
+}
+
+/* Hashes @data, which ends at blob_offset. False: the blob is complete, and has another digest. */
+static bool verify_blob(struct pass *pass, struct strongroom_bytes data)
+{
+    bool is_last = pass->blob_offset == pass->blob_size;
+    struct sr_buf *rest = &pass->unhashed;
+    uint8_t hash[SR_DIGEST_BYTES];
+    sr_buf_append(rest, data.data, data.size);
+    while (rest->size >= (is_last ? 1 : SR_BLOB_CHUNK_BYTES)) {
+        size_t size = rest->size < SR_BLOB_CHUNK_BYTES ? rest->size : SR_BLOB_CHUNK_BYTES;
+        sr_check(sr_digest_of((struct sr_bytes){rest->data, size}, hash));
+        sr_buf_append(&pass->hashes, hash, sizeof(hash));
+        sr_buf_consume(rest, size);
+    }
+    if (!is_last) {
+        return true;
+    }
+    char text[2 * sizeof(hash) + 1];
+    sr_check(sr_digest_of(sr_buf_bytes(&pass->hashes), hash));
+    sr_buf_clear(&pass->hashes);
+    return sr_bytes_equal(sr_buf_bytes(&pass->digest),
+                          sr_bytes_of(sr_hex(hash, sizeof(hash), text)));
+}
+
+static int add_blob_data(struct pass *pass, struct strongroom_bytes data, struct sr_err *err)
+{
+    pass->blob_offset += (json_int_t)data.size;
+    if (pass->digest.size > 0 && !verify_blob(pass, data)) {
+        return sr_err_set(err, SR_INVALID, "the blob does not match its digest");
+    }
+    if (pass->uploads_blob) {
+        loader_write_blob(pass->loader, data);
+    }
+    if (pass->uploads_blob && pass->blob_offset == pass->blob_size) {
+        loader_end_blob(pass->loader);
+    }
+    return SR_OK;
+}
+
+static int process_blob_data(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    SR_TRY(text_from_json(object, "key", &pass->value, err));
+    if (!has_type(object, "blob_data") ||
+        !sr_bytes_equal(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value)) ||
+        json_integer_value(json_object_get(object, "offset")) != pass->blob_offset) {
+        return sr_err_set(err, SR_INVALID, "the preceding blob is incomplete");
+    }
+    SR_TRY(text_from_json(object, "data", &pass->value, err));
+    if ((json_int_t)pass->value.size > pass->blob_size - pass->blob_offset) {
+        return sr_err_set(err, SR_INVALID, "the blob has more data than its size");
+    }
+    return add_blob_data(pass, text_of(&pass->value), err);
+}
+
+/* Reads the size of a blob, or the value of another record. */
+static int parse_content(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    if (has_type(object, "blob")) {
+        const json_t *size = json_object_get(object, "size");
+        sr_buf_clear(&pass->value);
+        pass->blob_size = json_is_integer(size) ? json_integer_value(size) : -1;
+        pass->blob_offset = 0;
+        pass->uploads_blob = false;
+        struct sr_bytes digest = sr_json_utf8(json_object_get(object, "digest"));
+        sr_buf_clear(&pass->digest);
+        sr_buf_append(&pass->digest, digest.data, digest.size);
+        return pass->blob_size >= 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the blob has no size");
+    }
+    SR_TRY(text_from_json(object, "value", &pass->value, err));
+    return strongroom_value_is_blob(text_of(&pass->value))
+               ? sr_err_set(
+                     err, SR_INVALID,
+                     "the value is only a blob's descriptor; `strongroom export` includes its data")
+               : SR_OK;
+}
+
+static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    if (pass->blob_offset < pass->blob_size) {
+        return process_blob_data(pass, object, err);
+    }
+    if (json_object_get(object, "deleted") != NULL) { /* the oldest version would be written last */
+        return sr_err_set(err, SR_INVALID,
+                          "this is history; use `strongroom export` without --subject");
+    }
+    SR_TRY(text_from_json(object, "key", &pass->key, err));
+    SR_TRY(parse_content(pass, object, err));
+    if (pass->key.size == 0 || pass->key.size > SR_KEY_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
+    }
+    if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
+        return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
+    }
+    if (json_is_string(json_object_get(object, "lease")) &&
+        !option_is_set(pass->ctx, "--with-leased")) {
+        pass->leased++;
+    } else if (pass->loader == NULL) {
+        progress_add(&pass->checked, 1);
+    } else if (has_type(object, "blob")) {
+        pass->uploads_blob = true;
+        loader_begin_blob(pass->loader, text_of(&pass->key));
+    } else {
+        loader_put(pass->loader, text_of(&pass->key), text_of(&pass->value));
+    }
+    /* An empty blob ends here. */
+    return has_type(object, "blob") ? add_blob_data(pass, strongroom_text(""), err) : SR_OK;
+}
+
+static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_json_tree *tree,
+                      struct sr_err *err)
+{
+    SR_TRY(sr_json_parse(line, tree, err));
+    return tree->size == line.size
+               ? process_record(pass, tree->root, err)
+               : sr_err_set(err, SR_INVALID, "unexpected data after the record");
+}
+
+static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
+{
+    pass->lines++;
+    while (line.size > 0 && isspace(line.data[line.size - 1])) {
+        line.size--;
+    }
+    if (line.size == 0) {
+        return SR_OK;
+    }
+    struct sr_json_tree tree;
+    int status = parse_line(pass, line, &tree, err);
+    json_decref(tree.root);
+    SR_TRY_PREFIX(status, err, "line %" PRId64, pass->lines);
+    return SR_OK;
+}
+
+/* Processes the complete lines of @text, and leaves the remainder in it. */
+static int process_lines(struct pass *pass, struct sr_buf *text, struct sr_err *err)
+{
+    const uint8_t *end = NULL;
+    size_t at = 0;
+    while ((end = memchr(text->data + at, '\n', text->size - at)) != NULL) {
+        struct sr_bytes line = {text->data + at, (size_t)(end - text->data) - at};
+        if (process_line(pass, line, err) != SR_OK) {
+            return err->status;
+        }
+        at += line.size + 1;
+    }
+    sr_buf_consume(text, at);
+    return text->size <= LINE_BYTES_MAX
+               ? SR_OK
+               : sr_err_set(err, SR_LIMIT, "line %" PRId64 ": longer than 10 MiB", pass->lines + 1);
+}
+
+/* Runs the client until input is available. Returns false if a write has failed. */
+static bool await_input(struct pass *pass)
+{
+    while (pass->loader->exit_code == EXIT_DONE &&
+           !command_poll(pass->ctx, pass->fd, IDLE_FLUSH_MS)) {
+        if (pass->loader->in_flight == 0) {
+            loader_flush(pass->loader);
+        }
+    }
+    return pass->loader->exit_code == EXIT_DONE;
+}
+
+static int run_pass(struct pass *pass, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
+    int status = SR_OK;
+    ssize_t size = 1;
+    while (status == SR_OK && size > 0 && (pass->loader == NULL || await_input(pass))) {
+        sr_buf_reserve(&text, CHUNK_BYTES);
+        size = read(pass->fd, text.data + text.size, CHUNK_BYTES);
+        if (size < 0) {
+            status = sr_err_errno(err, SR_IO, errno, "read");
+        } else if (size == 0) {
+            status = process_line(pass, sr_buf_bytes(&text), err);
+        } else {
+            text.size += (size_t)size;
+            status = process_lines(pass, &text, err);
+        }
+    }
+    progress_clear();
+    sr_buf_wipe(&pass->key);
+    sr_buf_wipe(&pass->value);
+    sr_buf_wipe(&pass->digest);
+    sr_buf_wipe(&pass->unhashed);
+    sr_buf_wipe(&pass->hashes);
+    SR_TRY(status);
+    return pass->blob_offset == pass->blob_size
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "the last blob is incomplete");
+}
+
+static int import_from(struct command_context *ctx, int fd, const char *name)
+{
+    struct sr_err err = {0};
+    struct pass check = {.ctx = ctx, .fd = fd, .checked = {.verb = "checked"}};
+    off_t start = lseek(fd, 0, SEEK_CUR);
+    if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
+        return output_failure(ctx->command, EXIT_USAGE,
+                              "nothing was written: fix the file, and import it again", "%s: %s",
+                              name, err.text);
+    }
+    struct loader loader;
+    struct pass pass = {.ctx = ctx, .fd = fd, .loader = &loader};
+    loader_open(&loader, ctx, check.checked.done);
+    int status = run_pass(&pass, &err);
+    if (loader_close(&loader) != EXIT_DONE) {
+        return loader.exit_code;
+    }
+    if (status != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "the earlier lines were written: fix this one, and import the rest",
+                              "%s: %s", name, err.text);
+    }
+    json_int_t count = loader.progress.done;
+    output_result(json_pack("{sI sI}", "imported", count, "skipped", (json_int_t)pass.leased),
+                  "imported %lld records\n", count);
+    if (pass.leased > 0) {
+        output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
+                      pass.leased);
+    }
+    return EXIT_DONE;
+}
+
+static int import_file(struct command_context *ctx)
+{
+    const char *path = ctx->args[0];
+    if (strcmp(path, "-") == 0) {
+        return import_from(ctx, STDIN_FILENO, "standard input");
+    }
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return command_usage(ctx, "open %s: %m", path);
+    }
+    int code = import_from(ctx, fd, path);
+    close(fd);
+    return code;
+}
+
+const struct command import_commands[] = {
+    COMMAND("import", "FILE", import_file, "import records from JSON lines",
+            "Writes records in many transactions, replacing those with the same keys. FILE, or - "
+            "for standard input, has one record per line, as `strongroom export` prints them. A "
+            "file is validated before anything is written. To migrate from etcd, see `strongroom "
+            "cluster import-etcd`.\n"
+            "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
+            OPTIONS(OPTION("--with-leased",
+                           "also import records that had a lease; they will never expire")),
+            REMOTE_OPTIONS),
+    {0}};

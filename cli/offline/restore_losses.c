@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Words the losses of a restore from corrupt or unverified backups (decisions 0206 and 0214). A
+ * restore uses whatever is left, but the operator must first accept each thing that it gives up.
+ *
+ * That consent is a digest of the texts, which the operator passes to a second run. So a text must
+ * have nothing that depends on the order of the downloads, or on later backups of a running
+ * cluster. Such facts go into the detail, the second argument of losses_add, which is only printed.
+ *
+ * A plan's bound is the revision or the time of --at. Subject keys encrypt each person's records,
+ * and an erasure destroys one. They are stored more often than backups, so they can be the only
+ * evidence of an erasure. A cluster is distrusted if the operator has named it as compromised.
+ */
+#include "cli/offline/restore_losses.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "storage/backup/takeover/takeover_key.h"
+
+/* Writes after the bound are left out on request, and so are no loss. A time bound can lie after
+ * the last usable backup, so it counts as reached only if that backup is at least as late. */
+bool restore_ends_early(const struct sr_plan *plan, int64_t last_revision)
+{
+    bool reaches_bound =
+        plan->until_revision != 0 || /* otherwise the plan would have failed */
+        (plan->until_ms != 0 && sr_plan_time(sr_plan_last(plan)) >= plan->until_ms);
+    return !reaches_bound && plan->revision < last_revision;
+}
+
+/* The names of objects are used because plan->newest_revision omits the skipped manifests, whose
+ * writes are the ones in question. */
+int64_t restore_last_listed_revision(const struct sr_plan *plan)
+{
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == plan->cluster_id) {
+            return plan->clusters[i].newest_revision;
+        }
+    }
+    return plan->newest_revision;
+}
+
+void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *plan,
+                                  const char *url, const char *cause)
+{
+    int64_t last = restore_last_listed_revision(plan);
+    char detail[SR_ERR_TEXT_MAX + 64];
+    if (restore_ends_early(plan, last)) {
+        (void)snprintf(detail, sizeof(detail), "the backups end at revision %" PRId64 "; %s", last,
+                       cause);
+        losses_add(losses, detail,
+                   "%s has corrupt or missing backups, which are skipped: the writes after "
+                   "revision %" PRId64 " are lost",
+                   url, plan->revision);
+    } else {
+        /* Audit entries are added without a revision, so a skipped backup may still have had
+         * some. */
+        losses_add(losses, cause,
+                   "%s has corrupt or missing backups, which are skipped: the others have every "
+                   "revision, but may lack entries of the audit log",
+                   url);
+    }
+}
+
+/* A removed member can sign a successor for a retired key, so the plan does not follow one beyond
+ * --signed-by. But the successor may be genuine, so its writes must not be dropped silently. If the
+ * plan lacks none of them, only changes of access can be missing, which the takeover lists as a
+ * loss of its own. */
+void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *plan, const char *url)
+{
+    if (plan->skipped_successor[0] != '\0' &&
+        restore_ends_early(plan, restore_last_listed_revision(plan))) {
+        losses_add(losses, NULL,
+                   "%s has backups by a later signer, which are skipped: the writes after "
+                   "revision %" PRId64 " are lost",
+                   url, plan->revision);
+    }
+}
+
+/* Only the keys on the command line and in the local configuration count. The policy in the backups
+ * does not, because a forger would have chosen it. */
+static bool is_signed_by_operator(const struct takeover *takeover, const struct source *source,
+                                  const Strongroom__SignedGeneration *restored)
+{
+    for (size_t i = 0; i < source->key_count; i++) {
+        if (sr_generation_is_signed_by(restored, source->keys[i]->public_half.signing_key)) {
+            return true;
+        }
+    }
+    return takeover_is_signed(takeover, &source->config->policy, restored);
+}
+
+/* Any writer of the target can announce a cluster as the current one, and store backups for it that
+ * the recovery keys decrypt. It can also copy the operator's signature of a genuine takeover, but
+ * then lacks the signing key that this names. This is a loss and not an error, because an honest
+ * takeover may be unsigned. */
+void restore_list_unsigned_cluster(struct takeover *takeover, const struct source *source,
+                                   const struct sr_plan *plan)
+{
+    char text[SR_GENERATION_TEXT_BYTES];
+    /* The choice does not rest on the announcement alone if the signer is related to those of all
+     * other clusters, or if the operator has named it. */
+    if (!plan->has_unrelated_cluster || source->signed_by != NULL) {
+        return;
+    }
+    /* has_unrelated_cluster is set only if an announcement has selected the cluster, so there is
+     * one. If its lineage has no restore or recovery, it has no operator's signature to check. */
+    const Strongroom__Announcement *current = source->current.body;
+    const Strongroom__SignedGeneration *restored = current->lineage->restored;
+    if (restored == NULL || !is_signed_by_operator(takeover, source, restored) ||
+        !sr_plan_descends_from(plan, restored->signing_key.data)) {
+        losses_add(&takeover->losses,
+                   "select a cluster with --cluster, or pass the key that signed its takeover as "
+                   "--takeover-key",
+                   "%s may be forged: none of your keys has signed its takeover. It is restored "
+                   "instead of the other clusters at the target",
+                   sr_generation_text(current->generation, text));
+    }
+}
+
+/* Subject keys are stored as pages, and a head that lists them. A restore may have to use an older
+ * head, and that may lack pages too, so both losses can apply. Returns whether either does. */
+static bool list_corruption(struct losses *losses, const struct sr_stage_result *result)
+{
+    const struct sr_subject_keys_corruption *corruption = &result->keys_corruption;
+    if (corruption->is_stale) {
+        losses_add(losses, corruption->cause.text,
+                   "the newest subject keys are lost, so the older %s is used. An erasure that "
+                   "only the lost keys had, "
+                   "and no readable backup, is not included",
+                   result->keys_head.text);
+    }
+    if (corruption->lacks_pages || corruption->is_total) {
+        losses_add(losses, corruption->cause.text,
+                   "%s subject keys are lost. They may have shown an erasure that no backup has, "
+                   "which is then not included",
+                   corruption->is_total ? "all" : "some");
+    }
+    return corruption->is_stale || corruption->lacks_pages || corruption->is_total;
+}
+
+/* Corrupt keys and records without a key are separate losses: the first can undo an erasure, and
+ * the second omits data. After either, the result is true, which keeps the new cluster from
+ * deleting the old keys at the targets. They may be the only copy. */
+bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result)
+{
+    bool is_corrupt = list_corruption(losses, result);
+    if (result->staged.keyless > 0) {
+        losses_add(losses, "if their keys are elsewhere, add that location as another --from",
+                   "%" PRIu64 " records or retained versions have no key, and are not restored",
+                   result->staged.keyless);
+    }
+    return is_corrupt || result->staged.keyless > 0;
+}
+
+/* A compromised member can store keys that show any subject as erased. The restore cannot decrypt
+ * those records, but it must not present that as a regular erasure. */
+void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,
+                                      const struct sr_stage_result *result)
+{
+    if (takeover_distrusts(takeover, result->keys_head.cluster_id) && result->staged.erased > 0) {
+        losses_add(losses, NULL,
+                   "%" PRIu64 " records are not restored, because the subject keys of the "
+                   "distrusted cluster show them as erased",
+                   result->staged.erased);
+    }
+}
+
+static bool audits_reads_of(const struct sr_policy *policy, const char *prefix)
+{
+    for (size_t i = 0; i < policy->audit.read_prefixes_count; i++) {
+        const char *audited = policy->audit.read_prefixes[i];
+        /* A shorter prefix covers all keys of a longer one, so it need not be equal. */
+        if (strncmp(prefix, audited, strlen(audited)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* With --new-policy, cluster.initial_policy replaces the policy in the backup. It is often still
+ * the file from the installation, which lacks the prefixes that were protected later. An audited
+ * prefix is also closed to the role root, so dropping it widens access. */
+void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_policy *old_policy,
+                                     const struct sr_policy *new_policy)
+{
+    for (size_t i = 0; i < old_policy->audit.read_prefixes_count; i++) {
+        const char *prefix = old_policy->audit.read_prefixes[i];
+        if (!audits_reads_of(new_policy, prefix)) {
+            losses_add(losses, "add it to audit.read_prefixes in cluster.initial_policy",
+                       "the new policy does not audit reads of \"%s\": unless it has subjects, the "
+                       "role root can read it without a grant",
+                       prefix);
+        }
+    }
+}
+
+/* The archives that have the records also have the users, the policy, and the holds. So without a
+ * bound, the restore would install the very changes that --distrust is meant to exclude. */
+int restore_check_distrusted_point(const struct takeover *takeover, const struct sr_plan *plan,
+                                   struct sr_err *err)
+{
+    if (!takeover_distrusts(takeover, plan->cluster_id)) {
+        return SR_OK;
+    }
+    if (plan->until_revision == 0 && plan->until_ms == 0) {
+        return sr_err_set(err, SR_INVALID,
+                          "--distrust names the cluster that is restored: select a point before "
+                          "the compromise with --at");
+    }
+    /* Access changes without revisions, so in an idle cluster this can be long after the point. */
+    char started[SR_RFC3339_CHARS];
+    output_warning("the users, the policy, and the holds are those of a backup from %s: if the "
+                   "compromise was before that, select an earlier point",
+                   sr_rfc3339_text(sr_plan_last(plan)->body->started_ms, started));
+    return SR_OK;
+}

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The steps that `backup restore` and `cluster recover` share (decision 0200). Both replace a
+ * cluster that may still exist, so they must stop it, and must never do that by mistake.
+ *
+ * The new cluster gets its records from the source: the backups or the disks of its parent. Control
+ * rows are facts about access, such as users, legal holds, and erasures. They must not roll back,
+ * so they are read from every backup target. A generation orders the clusters, and an old node
+ * stops for good when a target announces a higher one that a takeover key has signed.
+ *
+ * 1. Survey every target that the command line, the configuration, or the old policy names.
+ * 2. Read the control rows that the parent and all later clusters have backed up there. If they
+ *    have a later policy, repeat both steps for its targets.
+ * 3. Watch the heartbeats at the targets for one timeout, to find out whether a cluster is running.
+ * 4. Print each loss, and get the operator's consent to exactly those (consent.h).
+ * 5. Sign a generation above all that were seen.
+ * 6. Once the caller has built the state with those rows, announce the generation. Then read the
+ *    announcements again, to detect a concurrent takeover.
+ * 7. Read the backups that have arrived since step 2. The old cluster reports a change as safe
+ *    (witnessed) only if it sees no announcement after storing it, so none of those is missed
+ *    (decision 0204).
+ * 8. List the backups whose contents the new cluster has. It may delete the keys of these inherited
+ *    backups. All others are remainders, and are kept.
+ *
+ * Nothing before step 6 affects any cluster. An announcement cannot be withdrawn, so a later error
+ * or crash can leave the old cluster stopped, and no new one. The command is then run again, and
+ * takes a higher generation. Without any key to sign with, step 6 announces nothing. A rehearsal,
+ * which is an exercise, runs only steps 1 and 2, and writes nothing. Every function blocks.
+ */
+#ifndef SR_CLI_OFFLINE_TAKEOVER_H
+#define SR_CLI_OFFLINE_TAKEOVER_H
+
+#include "cli/core/command.h"
+#include "cli/offline/takeover_target.h"
+#include "cli/util/consent.h"
+#include "node/datadir/create.h"
+#include "storage/backup/takeover/control_fetch.h"
+#include "storage/mvcc/control/rows.h"
+
+/* Those of the old policy, of the configuration, and of the later policies, and the source. */
+#define TAKEOVER_TARGETS_MAX ((2 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
+
+/* The keys that sign, and those of the parent. */
+#define TAKEOVER_KEYRINGS_MAX (SR_TAKEOVER_SIGNATURES_MAX + SR_RECOVERY_KEYS_MAX)
+
+/* How often --distrust may be given. The value only sizes an array, and is part of no format. */
+#define TAKEOVER_DISTRUSTED_MAX 8
+
+extern const struct command_option takeover_options[];
+
+/* The cluster whose state the new one gets. */
+struct takeover_parent {
+    Strongroom__Generation generation;
+    /* The last revision that the source has. Later backups at a target are a loss. */
+    int64_t revision;
+    uint64_t index; /* the log index that the source has reached */
+    /* The caller has all control rows up to that index, so earlier backups need not be read. A disk
+     * may not, because its last entries may never have been committed. */
+    bool has_rows;
+    /* The history of a disk, against which takeover_list_other_histories checks the backups. It is
+     * NULL for a restore, which has none yet. */
+    struct sr_store *store;
+    const struct sr_archive_keyring *keyrings; /* these also decrypt its backups */
+    size_t keyring_count;                      /* at most SR_RECOVERY_KEYS_MAX */
+    /* The key that signs its backups; empty: it has none. The signer of control rows is checked,
+     * because any writer of a target could store rows that make it an administrator. */
+    struct sr_bytes signing_key;
+    const struct sr_policy *policy; /* NULL: unknown; the configuration's stands in for it */
+    /* A time at which it had that policy, by its own clock. It decides whether the policy or a
+     * heartbeat has the later list of takeover keys. */
+    uint64_t policy_ms;
+    /* A policy with a higher stamp replaces that one. Zero if it is unknown. */
+    struct sr_control_stamp policy_stamp;
+    /* The highest generation that its disks know of, if that is a later one; otherwise zero. The
+     * new generation must be above it, even if no reachable target shows it. */
+    Strongroom__Generation superseded_by;
+};
+
+/* Zero it first, and close it. */
+struct takeover {
+    struct losses losses;       /* the caller may add its own before takeover_plan */
+    struct sr_buf control_rows; /* likewise; a merged list after takeover_plan */
+    const struct sr_recovery_private
+        *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_options */
+    size_t key_count;
+    /* The clusters of --distrust, also from takeover_read_options. Their later control rows are not
+     * read. A compromised member has a valid signer, so only the operator can exclude them. */
+    uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX];
+    size_t distrusted_count;
+    struct sr_inherited inherited; /* the caller adds what its source had inherited */
+    /* The caller sets it if subject keys were lost. Then no backup's records count as inherited,
+     * because another target may have the only copy of those keys. */
+    bool may_lack_keys;
+    /* The caller may find further losses while it builds the state. With this flag, step 4 does not
+     * check the digest of --accept, which may cover those too. The caller must then call
+     * losses_get_consent before step 6, even if it has found none. Step 6 aborts if a loss has not
+     * been accepted. */
+    bool defers_consent;
+    /* The rest is private, unless noted. This list has what step 2 has read, newest first, for
+     * steps 7 and 8. */
+    struct takeover_read *reads;
+    /* The rows of step 7. They are kept apart from control_rows, because the state has been built
+     * with those by then. */
+    struct sr_buf later_rows;
+    struct sr_control_stamp policy_stamp; /* of the latest policy whose targets were read */
+    /* The backup settings of that policy; NULL: it has none, or is unknown. The new cluster records
+     * their targets as used, so that an unmounted one does not pass for a new one. */
+    const struct sr_config_backup *backup;
+    /* A target may have control rows that were not read, such as a hold. The new cluster then
+     * surveys its targets before it erases anything. The caller also sets this if the parent had
+     * it. */
+    bool has_missed_sources;
+    struct takeover_target targets[TAKEOVER_TARGETS_MAX];
+    size_t target_count;
+    struct takeover_clusters clusters;
+    struct sr_policy later_policies[SR_LATER_POLICIES_MAX]; /* the targets borrow from them */
+    size_t later_policy_count;
+    struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
+    Strongroom__SignedGeneration *generation;
+    /* That of the new cluster. The signed generation names its signing key, by which a later
+     * takeover trusts its backups. */
+    struct sr_backup_secret *backup_secret;
+    /* The clusters after the parent. Their disks have subject keys, so erasures wait for their
+     * wipe. */
+    uint64_t abandoned_clusters[SR_ABANDONED_CLUSTERS_MAX];
+    size_t abandoned_count;
+    /* The running cluster that the operator has agreed to stop; 0: none. Its further writes are an
+     * accepted loss, and so do not fail step 7. */
+    uint64_t running_cluster_id;
+};
+
+/* Reads --distrust, and the files of --takeover-key. @recovery_key, which may be NULL and is
+ * borrowed, signs too. SR_INVALID, or as sr_recovery_private_read. */
+int takeover_read_options(struct takeover *takeover, const struct command_context *ctx,
+                          const struct sr_recovery_private *recovery_key, struct sr_err *err);
+/* Adds the target that a restore reads from, before takeover_plan. Its strings are borrowed. It
+ * must be the first target. The plan looks for it there, to find out whether a running cluster uses
+ * it. */
+void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
+                         const char *keys_url);
+/* Runs steps 1 to 5, once. @config and the policy of @parent must outlive @takeover. @node_user
+ * gets the files at a target that is a directory. SR_REJECTED: consent is missing, or a cluster is
+ * running and fewer than two of its takeover keys sign. Two are required because that cluster is
+ * probably production, and the command may be an exercise that lacks --rehearsal. SR_INVALID:
+ * --distrust names a cluster that is not read. SR_CRYPTO. */
+int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
+                  const struct sr_config *config, uid_t node_user,
+                  const struct takeover_parent *parent, struct sr_err *err);
+/* Instead of that, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
+void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
+                       const struct takeover_parent *parent);
+/* The locations of the targets that were readable in step 1, other than the source's backups. They
+ * borrow from the takeover. A restore falls back on them if its own archives or subject keys are
+ * corrupt. */
+struct takeover_locations {
+    struct sr_target *backups[TAKEOVER_TARGETS_MAX];
+    size_t backups_count;
+    struct sr_target *keys[TAKEOVER_TARGETS_MAX];
+    size_t keys_count;
+};
+void takeover_list_locations(const struct takeover *takeover, struct takeover_locations *ret);
+/* Returns the arguments with which sr_create runs steps 6 to 8. They borrow from @takeover, and are
+ * zero if it was not planned, as for a rehearsal. */
+struct sr_create_takeover takeover_for_create(struct takeover *takeover);
+void takeover_close(struct takeover *takeover);
+
+/* ---- takeover_control.c ---- */
+
+/* Adds the rows of @source, which is at @url, to takeover->control_rows. If some cannot be read,
+ * that is a loss. Its targets, its keys, and @url must outlive @takeover. This is for the target
+ * that a restore gets its records from. With @plan, the restore itself reads all of those rows. */
+void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
+                          const char *url, const struct sr_plan *plan);
+/* Whether --distrust names @cluster_id. */
+bool takeover_distrusts(const struct takeover *takeover, uint64_t cluster_id);
+/* For takeover_plan, once all sources are read. SR_INVALID: one of the clusters of --distrust is
+ * not among them. A mistyped ID would otherwise leave the forged rows in the new cluster. */
+int takeover_check_distrusted(const struct takeover *takeover, struct sr_err *err);
+/* Whether a key of the operator, or a takeover key of @policy, has signed @restored. The operator's
+ * keys count because a later cluster may have listed other keys than the parent did. */
+bool takeover_is_signed(const struct takeover *takeover, const struct sr_policy *policy,
+                        const Strongroom__SignedGeneration *restored);
+/* Step 2: adds the rows of @parent and of all later clusters at each surveyed target to
+ * takeover->control_rows. A further call reads only new targets and clusters. @policy is the
+ * parent's, or stands in for it. */
+void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
+                           const struct sr_policy *policy);
+/* For takeover_plan: adds a loss for each target whose backups of @parent end no later than its
+ * disk does, but are not known to be of the same history. Disks that were rolled back reuse
+ * revisions, so those backups may have other writes. */
+void takeover_list_other_histories(struct takeover *takeover, const struct takeover_parent *parent);
+/* Step 7. SR_REJECTED: there is a loss that the operator has not accepted, or a later policy, which
+ * may name targets that were not read. Or the target's error. */
+int takeover_read_again(struct takeover *takeover, struct sr_err *err);
+/* Step 8: completes takeover->inherited. */
+void takeover_list_inherited(struct takeover *takeover, const struct sr_create_history *history);
+void takeover_close_reads(struct takeover *takeover);
+/* Sets @ret to the stamp of the policy in the flushed @store, or to zero. Fails as sr_control_read.
+ * A recovery needs it for takeover_parent.policy_stamp. The disk's last index would not do, because
+ * its last entries may never have been committed. */
+int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *ret,
+                               struct sr_err *err);
+/* Prints what the new cluster has gotten from those rows. */
+void takeover_print_merged(const struct sr_control_installed *merged);
+
+/* Iterates over the clusters whose backups have been read at @url, and returns NULL after the last.
+ * Set *@read to NULL first. takeover_list_hidden starts its search at these verified backups,
+ * because an attacker can add a higher name. */
+const struct sr_known_backups *takeover_next_known(const struct takeover *takeover, const char *url,
+                                                   const struct takeover_read **read);
+
+/* ---- takeover_hidden.c ---- */
+
+/* After step 2: adds a loss for each target where delete markers hide something later than what has
+ * been read. Raises @number to the highest hidden generation. In a versioned bucket, such a marker
+ * hides even a locked object, so an attacker could otherwise roll back a change of access
+ * unnoticed. */
+void takeover_list_hidden(struct takeover *takeover, const Strongroom__Generation *parent,
+                          uint64_t *number);
+
+#endif

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom policy`: show, diff, and apply. See docs/operations/policy.md.
+ */
+#include "cli/policy/policy.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/access/witness.h"
+#include "cli/policy/access_changes.h"
+#include "proto/pending_action.h"
+#include "storage/policy/diff.h"
+
+#define POLL_MS  100
+#define AWAIT_MS (SR_LAST_BACKUP_TIMEOUT_MS + 5000)
+
+const Strongroom__V1__PolicyGetResponse *policy_fetch(struct sr_remote *remote, bool is_local,
+                                                      struct sr_err *err)
+{
+    Strongroom__V1__PolicyGetRequest request = STRONGROOM__V1__POLICY_GET_REQUEST__INIT;
+    request.local = is_local;
+    const Strongroom__V1__PolicyGetResponse *response = (const void *)sr_remote_call(
+        remote, SR_METHOD_POLICY_GET, REMOTE_READ, &request.base, NULL, err);
+    if (response != NULL && response->state == NULL) {
+        (void)sr_err_set(err, SR_FORMAT, "the response has no policy");
+        return NULL;
+    }
+    return response;
+}
+
+void policy_await_version(struct sr_remote *remote, uint64_t version)
+{
+    for (unsigned ms = 0; ms < AWAIT_MS; ms += POLL_MS) {
+        /* A failure does not undo the change, which may have removed this administrator. */
+        const Strongroom__V1__PolicyGetResponse *response =
+            policy_fetch(remote, true, &(struct sr_err){0});
+        if (response == NULL || response->active_version >= version) {
+            return;
+        }
+        (void)usleep(POLL_MS * 1000);
+    }
+}
+
+/* ---- Printing ---- */
+
+/* A value that came through the API need not be UTF-8, and must not disappear from a review. */
+static json_t *json_value(const char *value)
+{
+    json_t *text = value != NULL ? json_string(value) : json_null();
+    return text != NULL ? text : json_string("(not UTF-8)");
+}
+
+/* Prints @value as a YAML scalar. A JSON string is one. */
+static void print_value(const char *value)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+    if (value[0] != 0 && value[0] != '-' && value[strspn(value, plain)] == 0) {
+        fputs(value, stdout);
+        return;
+    }
+    json_t *text = json_value(value);
+    json_dumpf(text, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+    json_decref(text);
+}
+
+/* Prints the parts of the setting's path that @previous does not have, and then its value. */
+static void print_setting(const Strongroom__V1__PolicySetting *setting, const char *previous)
+{
+    const char *path = setting->path;
+    bool is_in_line = false; /* after the dash of a list entry */
+    size_t start = 0;
+    for (int depth = 0; path[start] != 0; depth++) {
+        size_t end = start + 1 + strcspn(path + start + 1, ".[");
+        bool is_last = path[end] == 0;
+        if (is_last || strncmp(path, previous, end + 1) != 0) {
+            size_t name = start + (path[start] == '.');
+            printf("%*s", is_in_line ? 0 : 2 * depth, "");
+            is_in_line = path[start] == '[';
+            if (is_in_line) {
+                fputs("- ", stdout);
+            } else {
+                printf("%.*s:%c", (int)(end - name), path + name, is_last ? ' ' : '\n');
+            }
+        }
+        start = end;
+    }
+    print_value(setting->value);
+    putchar('\n');
+}
+
+static void print_difference(void *arg, const struct sr_policy_difference *difference)
+{
+    json_array_append_new(arg,
+                          json_pack("{ss so so sb}", "path", difference->path, "from",
+                                    json_value(difference->from), "to", json_value(difference->to),
+                                    "weakens", difference->weakens));
+    if (output_is_json()) {
+        return;
+    }
+    printf("%c %s: ",
+           difference->from == NULL ? '+'
+           : difference->to == NULL ? '-'
+                                    : '~',
+           difference->path);
+    if (difference->from != NULL) {
+        print_value(difference->from);
+    }
+    if (difference->to != NULL) {
+        fputs(difference->from != NULL ? " -> " : "", stdout);
+        print_value(difference->to);
+    }
+    puts(difference->weakens ? " (weakens protection)" : "");
+}
+
+json_t *policy_print_changes(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
+                             const struct sr_policy *to, struct sr_err *err)
+{
+    struct sr_policy from;
+    json_t *changes = NULL;
+    if (sr_policy_unpack(state->settings, state->n_settings, &from, err) == SR_OK) {
+        changes = json_array();
+        (void)sr_policy_compare(&from, to, print_difference, changes);
+    } else {
+        (void)sr_err_prefix(err, "this version cannot read the cluster's policy");
+    }
+    sr_policy_close(&from);
+    if (changes != NULL && !access_print_declared(remote, state, to, changes, err)) {
+        json_decref(changes);
+        return NULL;
+    }
+    return changes;
+}
+
+/* ---- Commands ---- */
+
+static int show(struct command_context *ctx)
+{
+    const Strongroom__V1__PolicyGetResponse *response =
+        policy_fetch(command_remote(ctx), option_is_set(ctx, "--local"), &ctx->err);
+    if (response == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    const Strongroom__V1__PolicyState *state = response->state;
+    json_t *settings = json_object();
+    for (size_t i = 0; i < state->n_settings; i++) {
+        json_object_set_new(settings, state->settings[i]->path,
+                            json_value(state->settings[i]->value));
+    }
+    output_result(json_pack("{sI so}", "version", (json_int_t)state->version, "settings", settings),
+                  "# version %" PRIu64 "\n", state->version);
+    /* The table has the keys of each section together. */
+    for (size_t i = 0; !output_is_json() && i < state->n_settings; i++) {
+        print_setting(state->settings[i], i > 0 ? state->settings[i - 1]->path : "");
+    }
+    return EXIT_DONE;
+}
+
+static int diff(json_t *changes, uint64_t version)
+{
+    bool differs = json_array_size(changes) > 0;
+    output_result(json_pack("{sI so}", "version", (json_int_t)version, "changes", changes), "%s",
+                  differs ? "" : "no changes\n");
+    return differs ? EXIT_CONFLICT : EXIT_DONE;
+}
+
+/* Returns the ID of the pending policy, or 0. */
+static uint64_t pending_policy(const Strongroom__V1__PolicyState *state)
+{
+    for (size_t i = 0; i < state->n_pending; i++) {
+        if (state->pending[i]->kind_case == SR_ACTION_KIND(POLICY)) {
+            return state->pending[i]->id;
+        }
+    }
+    return 0;
+}
+
+static int apply(struct command_context *ctx, const struct sr_policy *policy, json_t *changes,
+                 uint64_t earlier_id)
+{
+    struct sr_policy_settings settings;
+    sr_policy_settings_open(&settings, policy);
+    const Strongroom__V1__PolicyChangeResponse *response =
+        (const void *)sr_remote_call(&ctx->remote, SR_METHOD_POLICY_APPLY, REMOTE_IDEMPOTENT,
+                                     &settings.request.base, NULL, &ctx->err);
+    sr_policy_settings_close(&settings);
+    if (response == NULL) {
+        json_decref(changes);
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (earlier_id != 0 && response->pending_id != earlier_id) {
+        output_warning("this file has canceled the pending policy %" PRIu64, earlier_id);
+    }
+    json_t *result = json_pack("{sI sb so}", "version", (json_int_t)response->version, "changed",
+                               response->changed, "changes", changes);
+    if (response->pending_id != 0) {
+        json_object_set_new(result, "pending", json_integer((json_int_t)response->pending_id));
+        output_result(result,
+                      "not in effect yet: it waits for the grace period, or until a second "
+                      "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
+                      response->pending_id);
+        return witness_await(&ctx->remote);
+    }
+    policy_await_version(&ctx->remote, response->version);
+    output_result(result, "%s: version %" PRIu64 "\n", response->changed ? "applied" : "no changes",
+                  response->version);
+    witness_warn_of_dropped_targets(&ctx->remote);
+    return witness_await(&ctx->remote);
+}
+
+static int compare_with(struct command_context *ctx, const struct sr_policy *policy)
+{
+    const Strongroom__V1__PolicyGetResponse *response =
+        policy_fetch(command_remote(ctx), false, &ctx->err);
+    json_t *changes = response != NULL
+                          ? policy_print_changes(&ctx->remote, response->state, policy, &ctx->err)
+                          : NULL;
+    if (changes == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    return strcmp(ctx->definition->name, "policy diff") == 0
+               ? diff(changes, response->state->version)
+               : apply(ctx, policy, changes, pending_policy(response->state));
+}
+
+static int run_with_file(struct command_context *ctx)
+{
+    struct sr_policy policy;
+    int code = sr_config_load_policy(ctx->args[0], &policy, &ctx->err) == SR_OK
+                   ? compare_with(ctx, &policy)
+                   : output_failure(ctx->command, EXIT_USAGE, "see docs/operations/policy.md", "%s",
+                                    ctx->err.text);
+    sr_policy_close(&policy);
+    return code;
+}
+
+const struct command policy_commands[] = {
+    GROUP("policy", "show and change the settings of the entire cluster", ""),
+    COMMAND("policy show", "", show, "print the policy",
+            "Prints the policy in effect, with all defaults, as a file for `strongroom policy "
+            "apply`.",
+            OPTIONS(OPTION("--local", "print the copy of the first node; needs no quorum")),
+            REMOTE_OPTIONS),
+    COMMAND(
+        "policy diff", "FILE", run_with_file, "compare a file with the policy",
+        "Validates FILE, prints how it differs from the policy in effect, and marks the changes "
+        "that weaken protection. Exits with 4 if there are differences.",
+        REMOTE_OPTIONS),
+    COMMAND(
+        "policy apply", "FILE", run_with_file, "replace the policy",
+        "Replaces the entire policy, and any pending one, with FILE. Keys that FILE omits get "
+        "their defaults. Applying the same file again changes nothing. The users, roles, and "
+        "indexes that FILE declares are created or updated; others stay, unless access.prune is "
+        "set.\n"
+        "If any change weakens protection or widens access, all of them wait for "
+        "erasure.grace_period or for a "
+        "second administrator: see `strongroom pending`.",
+        REMOTE_OPTIONS),
+    {0}};

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Escapes and parses text. Printability and width come from the C library, always in the locale
+ * C.UTF-8, so that the output is the same everywhere.
+ */
+#include "cli/util/text.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <locale.h>
+#include <string.h>
+#include <wchar.h>
+
+#include "base/base64.h"
+
+struct strongroom_bytes text_of(const struct sr_buf *buf)
+{
+    return (struct strongroom_bytes){(const char *)buf->data, buf->size};
+}
+
+/* Bidirectional controls make a terminal reorder other characters. */
+static bool changes_direction(wchar_t character)
+{
+    return (character >= 0x202a && character <= 0x202e) ||
+           (character >= 0x2066 && character <= 0x2069);
+}
+
+static size_t escape_byte(char byte, struct sr_buf *out)
+{
+    char hex[8];
+    snprintf(hex, sizeof(hex), "\\x%02x", (unsigned char)byte);
+    const char *text = byte == '\n' ? "\\n" : byte == '\t' ? "\\t" : byte == '\\' ? "\\\\" : hex;
+    sr_buf_append(out, text, strlen(text));
+    return strlen(text);
+}
+
+size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out)
+{
+    static locale_t utf8; /* if it is unavailable, everything but ASCII is escaped */
+    utf8 = utf8 != NULL ? utf8 : newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    locale_t before = uselocale(utf8);
+    size_t width = 0;
+    for (size_t at = 0; at < bytes.size;) {
+        wchar_t character = (unsigned char)bytes.data[at];
+        size_t left = bytes.size - at;
+        size_t size =
+            character < 0x80 ? 1 : mbrtowc(&character, bytes.data + at, left, &(mbstate_t){0});
+        int columns =
+            keeps_lines && (character == '\n' || character == '\t') ? 0 : wcwidth(character);
+        if (size > left || columns < 0 || character == 0 || character == '\\' ||
+            changes_direction(character)) {
+            width += escape_byte(bytes.data[at++], out);
+        } else {
+            sr_buf_append(out, bytes.data + at, size);
+            at += size;
+            width += (size_t)columns;
+        }
+    }
+    uselocale(before);
+    return width;
+}
+
+void text_print(struct strongroom_bytes bytes, bool keeps_lines)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    text_escape(bytes, keeps_lines, &text);
+    sr_buf_append_u8(&text, 0);
+    fputs((const char *)text.data, stdout);
+}
+
+bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret)
+{
+    char *end = NULL;
+    errno = 0;
+    *ret = strtoll(text, &end, 10);
+    return errno == 0 && end != text && *end == 0 && *ret >= min && *ret <= max;
+}
+
+bool text_to_seconds(const char *text, int64_t max, int64_t *ret)
+{
+    static const char units[] = "smhd";
+    static const int64_t seconds[] = {1, 60, 3600, 86400};
+    char digits[24];
+    size_t size = strlen(text);
+    const char *unit = size > 0 ? strchr(units, text[size - 1]) : NULL;
+    int64_t factor = unit != NULL ? seconds[unit - units] : 1;
+    if (size >= sizeof(digits)) {
+        return false;
+    }
+    snprintf(digits, sizeof(digits), "%.*s", (int)size - (unit != NULL), text);
+    if (!text_to_number(digits, 1, max / factor, ret)) {
+        return false;
+    }
+    *ret *= factor;
+    return true;
+}
+
+size_t text_distance(const char *a, const char *b)
+{
+    size_t row[64];
+    size_t size = strlen(b);
+    if (size >= sizeof(row) / sizeof(row[0])) {
+        return SIZE_MAX;
+    }
+    for (size_t j = 0; j <= size; j++) {
+        row[j] = j;
+    }
+    for (; *a != 0; a++) {
+        size_t diagonal = row[0]++;
+        for (size_t j = 1; j <= size; j++) {
+            size_t replaced = diagonal + (*a != b[j - 1]);
+            size_t shifted = 1 + (row[j] < row[j - 1] ? row[j] : row[j - 1]);
+            diagonal = row[j];
+            row[j] = replaced < shifted ? replaced : shifted;
+        }
+    }
+    return row[size];
+}
+
+bool text_to_id(const char *text, int64_t *ret)
+{
+    size_t digits = strspn(text, "0123456789abcdefABCDEF");
+    *ret = (int64_t)strtoull(text, NULL, 16);
+    return digits >= 1 && digits <= 16 && text[digits] == 0;
+}
+
+static bool has_control_byte(struct strongroom_bytes bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++) {
+        unsigned char byte = (unsigned char)bytes.data[i];
+        if ((byte < ' ' && byte != '\n' && byte != '\r' && byte != '\t') || byte == 0x7f) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes)
+{
+    /* Jansson rejects invalid UTF-8. */
+    json_t *text =
+        has_control_byte(bytes) ? NULL : json_stringn(bytes.size > 0 ? bytes.data : "", bytes.size);
+    if (text != NULL) {
+        json_object_set_new(object, name, text);
+        return object;
+    }
+    char other[32];
+    SR_AUTO(sr_buf_close) struct sr_buf coded = {0};
+    snprintf(other, sizeof(other), "%s_base64", name);
+    sr_base64_encode((struct sr_bytes){(const uint8_t *)bytes.data, bytes.size}, &coded);
+    json_object_set_new(object, other, json_stringn((const char *)coded.data, coded.size));
+    return object;
+}
+
+int text_from_json(const json_t *object, const char *name, struct sr_buf *out, struct sr_err *err)
+{
+    char other[32];
+    snprintf(other, sizeof(other), "%s_base64", name);
+    const json_t *plain = json_object_get(object, name);
+    const json_t *coded = json_object_get(object, other);
+    sr_buf_clear(out);
+    if (json_is_string(plain) && coded == NULL) {
+        sr_buf_append(out, json_string_value(plain), json_string_length(plain));
+        return SR_OK;
+    }
+    if (!json_is_string(coded) || plain != NULL) {
+        return sr_err_set(err, SR_INVALID,
+                          "exactly one of \"%s\" and \"%s\" is required, as a string", name, other);
+    }
+    return sr_base64_decode(sr_json_utf8(coded), out)
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "\"%s\" is not base64", other);
+}
+
+json_t *text_json_lease(uint64_t lease)
+{
+    return json_sprintf("%" PRIx64, lease);
+}
+
+const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS])
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    double size = (double)bytes;
+    size_t unit = 0;
+    for (; size >= 1024; unit++) {
+        size /= 1024;
+    }
+    snprintf(out, TEXT_SIZE_CHARS, "%.*f %s", unit > 0, size, units[unit]);
+    return out;
+}
+
+bool text_is_one_of(const char *choices, const char *word)
+{
+    for (size_t size = 0; *choices != 0; choices += size + (choices[size] == '|')) {
+        size = strcspn(choices, "|");
+        if (size == strlen(word) && memcmp(choices, word, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}

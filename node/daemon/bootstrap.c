@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Probes the other initial members in rounds, gives their responses to the bootstrap rules, and
+ * persists each change of the state before it reports or acts on it. If one of them runs in a
+ * cluster that was not bootstrapped, this node requests the slot that a restore may have reserved
+ * for it.
+ */
+#include "node/daemon/bootstrap.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "node/admin/port_tls.h"
+#include "node/backup/takeover/heartbeat_lookup.h"
+#include "node/cluster/bootstrap_port.h"
+#include "node/cluster/bootstrap_rules.h"
+#include "node/cluster/initial_members.h"
+#include "node/cluster/join.h"
+#include "node/daemon/systemd.h"
+#include "node/datadir/datadir.h"
+#include "node/datadir/destination.h"
+#include "node/peer/bulk.h"
+#include "node/seal/sealed.h"
+#include "storage/policy/diff.h"
+
+#define CONNECT_MS   3000
+#define PAUSE_MS_MIN 10
+#define PAUSE_MS_MAX 1000
+#define GRACE_MS     5000
+#define REJOIN_MS    10000 /* after a rejected join request */
+#define REMIND_MS    60000
+#define LOOKUP_MS    3000 /* how long the backup targets can delay a round */
+#define RECHECK_MS   10000
+#define TEXT_BYTES   2048
+
+struct bootstrap {
+    const struct sr_config *config;
+    const atomic_bool *stop;
+    const struct sr_config_member *members[SR_MEMBERS_MAX];
+    struct sr_bootstrap_rules rules;
+    struct sr_bootstrap_state durable;
+    struct sr_bootstrap_shared shared;
+    struct sr_certificates *certificates;
+    struct sr_bootstrap_port *port;
+    struct sr_admin *admin;
+    uint64_t reported_ms;
+    bool has_joined;                  /* DIR/joined exists */
+    uint64_t join_ms[SR_MEMBERS_MAX]; /* the earliest time of the next join request to each */
+    uint64_t excluded_ms; /* from then on, the cluster that it has seen is reported as an error */
+    uint64_t lookup_ms;   /* when to read the heartbeats at the backup targets again */
+    char target_use[TEXT_BYTES / 4]; /* which cluster has used one of them; "": none is known */
+    pthread_mutex_t mutex;           /* the admin port's thread reads status */
+    char status[TEXT_BYTES];         /* why the node waits */
+};
+
+static bool is_complete(const struct sr_bootstrap_state *state)
+{
+    return state->initial.count > 0;
+}
+
+/* ---- Ports ---- */
+
+static void explain(void *arg, struct sr_buf *page)
+{
+    struct bootstrap *bootstrap = arg;
+    pthread_mutex_lock(&bootstrap->mutex);
+    sr_buf_append(page, bootstrap->status, strlen(bootstrap->status));
+    pthread_mutex_unlock(&bootstrap->mutex);
+    sr_buf_append(page, "\n", 1);
+}
+
+static struct sr_tls_files tls_of(const struct bootstrap *bootstrap, enum sr_port port)
+{
+    return (struct sr_tls_files){.port = sr_certificates_port(bootstrap->certificates, port)};
+}
+
+static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    const struct sr_config *config = bootstrap->config;
+    struct sr_tls_bundle *bundles[SR_PORT_COUNT];
+    SR_TRY(sr_port_tls_load(config, bundles, err));
+    bootstrap->certificates = sr_certificates_new(bundles);
+    struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
+    SR_TRY(sr_bootstrap_port_open(config, &tls, &bootstrap->shared, &bootstrap->port, err));
+    tls = tls_of(bootstrap, SR_PORT_ADMIN);
+    struct sr_admin_options options = {.listen = config->admin.listen,
+                                       .loopback_listen = config->admin.loopback_listen,
+                                       .tls = tls.port == NULL ? NULL : &tls,
+                                       .unauthenticated_probes =
+                                           config->admin.unauthenticated_probes,
+                                       .node_name = config->name,
+                                       .zone = sr_config_self(config)->zone,
+                                       .cluster_name = config->cluster.name,
+                                       .explain_bootstrap = explain,
+                                       .arg = bootstrap};
+    sr_sealed_close_port();
+    if (sr_admin_start(&options, &bootstrap->admin, err) != SR_OK) {
+        return sr_err_prefix(err, "admin port");
+    }
+    sr_certificates_start(bootstrap->certificates, &(struct sr_certificates_owner){0});
+    return SR_OK;
+}
+
+static void close_ports(struct bootstrap *bootstrap)
+{
+    sr_certificates_stop(bootstrap->certificates);
+    sr_bootstrap_port_close(bootstrap->port);
+    sr_admin_stop(bootstrap->admin);
+    sr_certificates_free(bootstrap->certificates);
+}
+
+/* ---- Reporting ---- */
+
+/* Shows @text on the admin port and to systemd. Returns whether it is time to log it. */
+static bool set_status(struct bootstrap *bootstrap, const char *text)
+{
+    char message[TEXT_BYTES + 8];
+    if (strcmp(bootstrap->status, text) == 0 &&
+        sr_clock_monotonic_ms() - bootstrap->reported_ms < REMIND_MS) {
+        return false;
+    }
+    pthread_mutex_lock(&bootstrap->mutex);
+    (void)snprintf(bootstrap->status, sizeof(bootstrap->status), "%s", text);
+    pthread_mutex_unlock(&bootstrap->mutex);
+    bootstrap->reported_ms = sr_clock_monotonic_ms();
+    (void)snprintf(message, sizeof(message), "STATUS=%s", text);
+    sr_systemd_notify(message);
+    /* The operator may start the next member only after this start or unseal has returned. */
+    sr_sealed_respond(NULL);
+    sr_systemd_ready();
+    return true;
+}
+
+static void report_existing_cluster(struct bootstrap *bootstrap)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+                   "data_dir is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_HINT,
+                   bootstrap->durable.cluster_id);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a cluster exists",
+               "cluster=%016" PRIx64 " data_dir=%s hint=\"" SR_BOOTSTRAP_HINT "\"",
+               bootstrap->durable.cluster_id, bootstrap->config->data_dir);
+    }
+}
+
+static void report_target_use(struct bootstrap *bootstrap)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+                   "data_dir is empty, but %s: see docs/operations/bootstrap.md",
+                   bootstrap->target_use);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a backup target is in use",
+               "reason=\"%s\" hint=\"see docs/operations/bootstrap.md\"", bootstrap->target_use);
+    }
+}
+
+static void report_missing(struct bootstrap *bootstrap, const char *missing)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text), "waiting for all initial members; missing: %.1900s",
+                   missing);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_WARN, "bootstrap", "waiting for all initial members",
+               "hint=\"start them, or see docs/operations/bootstrap.md\" missing=\"%s\"", missing);
+    }
+}
+
+static void add_missing(char missing[TEXT_BYTES], const char *name, const char *reason)
+{
+    size_t used = strlen(missing);
+    (void)snprintf(missing + used, TEXT_BYTES - used, "%s%s (%.140s)", used > 0 ? ", " : "", name,
+                   reason);
+    for (char *c = missing + used; *c != '\0'; c++) { /* @reason may quote the other node */
+        if (*c < ' ' || *c == '"' || *c == '\\') {
+            *c = '?';
+        }
+    }
+}
+
+/* ---- Rounds ---- */
+
+/* Sets bootstrap->target_use. A silent cluster counts too: its data must be restored, not replaced.
+ */
+static void look_up_heartbeats(struct bootstrap *bootstrap)
+{
+    struct sr_heartbeat_lookup lookup;
+    bool are_unused = true;
+    sr_heartbeat_lookup(bootstrap->config->backup, LOOKUP_MS, &lookup);
+    for (unsigned i = 0; i < lookup.count; i++) {
+        const struct sr_heartbeat_result *result = &lookup.results[i];
+        are_unused = are_unused && result->err.status == SR_OK && result->heartbeat.cluster_id == 0;
+        if (result->heartbeat.cluster_id != 0) {
+            (void)snprintf(bootstrap->target_use, sizeof(bootstrap->target_use),
+                           "%s has used the backup target %s", result->heartbeat.text,
+                           result->target);
+        } else if (result->err.status != SR_OK && bootstrap->lookup_ms == 0) {
+            sr_log(SR_LOG_WARN, "bootstrap",
+                   "failed to read the heartbeats at a backup target; continuing",
+                   "target=%s reason=\"%s\"", result->target, result->err.text);
+        }
+    }
+    if (are_unused) {
+        bootstrap->target_use[0] = 0;
+    }
+    bootstrap->lookup_ms = sr_clock_monotonic_ms() + RECHECK_MS;
+}
+
+/* Requests a reserved slot from @member. Fails only if the disk does. */
+static int join(struct bootstrap *bootstrap, size_t position, const struct sr_bulk_options *member,
+                struct sr_err *err)
+{
+    struct sr_err cause = {0};
+    if (sr_clock_monotonic_ms() < bootstrap->join_ms[position]) {
+        return SR_OK;
+    }
+    int status = sr_join_reserved(bootstrap->config, *member, &cause);
+    bootstrap->has_joined = status == SR_OK;
+    if (status == SR_AGAIN) {
+        bootstrap->excluded_ms =
+            sr_clock_monotonic_ms() + GRACE_MS; /* the member may still be starting */
+    } else if (status == SR_REJECTED) {
+        bootstrap->join_ms[position] = sr_clock_monotonic_ms() + REJOIN_MS;
+    } else if (status != SR_OK) {
+        *err = cause;
+        return status;
+    }
+    return SR_OK;
+}
+
+/* Probes the member at @position, and adds it to @missing unless it can bootstrap. */
+static int probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT_BYTES],
+                 struct sr_err *ret_err)
+{
+    const struct sr_config_member *member = bootstrap->members[position];
+    struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
+    struct sr_bulk_options options = {.target_name = member->name,
+                                      .address = member->peer_address,
+                                      .purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
+                                      .feature_level = bootstrap->config->cluster.max_feature_level,
+                                      .connect_ms = CONNECT_MS,
+                                      .tls = &tls,
+                                      .stop = bootstrap->stop};
+    for (unsigned i = 0; i < bootstrap->config->peer.address_overrides_count; i++) {
+        const struct sr_config_address_override *override =
+            &bootstrap->config->peer.address_overrides[i];
+        if (strcmp(override->name, member->name) == 0) {
+            options.address = override->peer_address;
+        }
+    }
+    struct sr_bulk *bulk = NULL;
+    struct sr_err err = {0};
+    const char *reason = err.text;
+    bool may_be_restored = false;
+    if (sr_bulk_connect(&options, &bulk, &err) == SR_OK) {
+        const Strongroom__Hello *response = sr_bulk_hello(bulk);
+        bool is_other =
+            response->config_id == bootstrap->rules.config_id && response->member_id != member->id;
+        reason = is_other ? "another initial member listens at its address"
+                          : sr_bootstrap_saw_member(&bootstrap->rules, position, response);
+        if (response->cluster_id != 0 && response->config_id == 0) {
+            bootstrap->excluded_ms = 0; /* a running member would have listed this node */
+            may_be_restored = response->n_initial_incarnations == 0;
+        }
+    }
+    if (reason != NULL) {
+        add_missing(missing, member->name, reason);
+    }
+    sr_bulk_close(bulk);
+    return may_be_restored ? join(bootstrap, position, &options, ret_err) : SR_OK;
+}
+
+static int persist(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    const struct sr_bootstrap_state *state = &bootstrap->rules.state;
+    sr_bootstrap_saw_cluster(&bootstrap->rules, bootstrap->shared.dialed_by);
+    bootstrap->shared.cluster_id = state->cluster_id;
+    if (state->cluster_id == bootstrap->durable.cluster_id &&
+        is_complete(state) == is_complete(&bootstrap->durable)) {
+        return SR_OK;
+    }
+    SR_TRY(sr_bootstrap_file_write(bootstrap->config->data_dir, state, err));
+    bootstrap->durable = *state;
+    return SR_OK;
+}
+
+/* @may_create: cluster.bootstrap_delay has elapsed, and no backup target is in use. */
+static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err *err)
+{
+    struct sr_bootstrap_rules *rules = &bootstrap->rules;
+    char missing[TEXT_BYTES] = "";
+    /* The cluster may include this node, and its other members may still be starting. */
+    if (rules->state.cluster_id == 0) {
+        bootstrap->excluded_ms = sr_clock_monotonic_ms() + GRACE_MS;
+    }
+    SR_TRY(persist(bootstrap, err));
+    for (size_t i = 0; i < rules->member_count; i++) {
+        if (i != rules->self && !is_complete(&rules->state) && !bootstrap->has_joined) {
+            SR_TRY(probe(bootstrap, i, missing, err));
+            SR_TRY(persist(bootstrap, err));
+        }
+    }
+    if (may_create && !*bootstrap->stop) {
+        sr_bootstrap_end_round(rules);
+        SR_TRY(persist(bootstrap, err));
+    }
+    if (is_complete(&rules->state) || bootstrap->has_joined || *bootstrap->stop) {
+        return SR_OK;
+    }
+    if (rules->state.cluster_id != 0 && sr_clock_monotonic_ms() >= bootstrap->excluded_ms) {
+        report_existing_cluster(bootstrap);
+    } else if (bootstrap->target_use[0] != '\0' && rules->state.cluster_id == 0) {
+        report_target_use(bootstrap);
+    } else if (missing[0] != '\0' && rules->state.cluster_id == 0) {
+        report_missing(bootstrap, missing);
+    }
+    return SR_OK;
+}
+
+static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    uint64_t start_ms = sr_clock_monotonic_ms();
+    for (;;) {
+        if (sr_clock_monotonic_ms() >= bootstrap->lookup_ms) {
+            look_up_heartbeats(bootstrap);
+        }
+        uint64_t waited_ms = sr_clock_monotonic_ms() - start_ms;
+        bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
+                          bootstrap->target_use[0] == '\0';
+        bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
+        SR_TRY(run_round(bootstrap, may_create, err));
+        if (is_complete(&bootstrap->durable) || bootstrap->has_joined) {
+            return SR_OK;
+        }
+        uint64_t pause_ms = PAUSE_MS_MIN + waited_ms / 16;
+        if (!sr_clock_sleep(pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX, bootstrap->stop)) {
+            SR_TRY(persist(bootstrap, err));
+            return SR_CLOSED;
+        }
+    }
+}
+
+static int serve_rounds(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    SR_TRY(open_ports(bootstrap, err));
+    return run_rounds(bootstrap, err);
+}
+
+static int run(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    const struct sr_config *config = bootstrap->config;
+    struct sr_bootstrap_rules *rules = &bootstrap->rules;
+    rules->config_id = config->cluster.id;
+    rules->policy_id = sr_policy_id(&config->policy);
+    rules->member_count = sr_initial_members_sort(config, bootstrap->members);
+    while (bootstrap->members[rules->self] != sr_config_self(config)) {
+        rules->self++;
+    }
+    rules->state = bootstrap->durable;
+    bootstrap->shared.cluster_id = rules->state.cluster_id;
+    sr_log(SR_LOG_INFO, "bootstrap", "data_dir is empty; looking for an existing cluster",
+           "initial_members=%zu delay_ms=%u", rules->member_count,
+           config->cluster.bootstrap_delay_ms);
+    int status = serve_rounds(bootstrap, err);
+    close_ports(bootstrap);
+    SR_TRY(status);
+    if (!bootstrap->has_joined) {
+        sr_log(SR_LOG_INFO, "bootstrap", "bootstrapped a new cluster", "cluster=%016" PRIx64,
+               rules->state.cluster_id);
+    }
+    return SR_OK;
+}
+
+static int lock_and_run(struct sr_config *config, struct bootstrap *bootstrap, struct sr_err *err)
+{
+    SR_AUTO(sr_fd_close) int lock_fd = -1;
+    SR_TRY(sr_destination_check_not_restoring(config->data_dir, err));
+    SR_TRY(sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap->durable, err));
+    if (!is_complete(&bootstrap->durable)) {
+        SR_TRY(run(bootstrap, err));
+    }
+    if (bootstrap->has_joined) {
+        SR_TRY(sr_join(config, err));
+    }
+    return SR_OK;
+}
+
+int sr_bootstrap(struct sr_config *config, const atomic_bool *stop, struct sr_err *err)
+{
+    struct bootstrap bootstrap = {.config = config,
+                                  .stop = stop,
+                                  .mutex = PTHREAD_MUTEX_INITIALIZER,
+                                  .status = "looking for an existing cluster"};
+    int status = lock_and_run(config, &bootstrap, err);
+    return status == SR_EXISTS ? SR_OK : status;
+}

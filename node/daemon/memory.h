@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds out how much memory the node has, and sets the budgets of proto/budgets.h from that.
+ */
+#ifndef SR_NODE_DAEMON_MEMORY_H
+#define SR_NODE_DAEMON_MEMORY_H
+
+#include <stdint.h>
+
+/* Uses the smallest of the machine's memory, the limit of the process's cgroup, and @setting_bytes
+ * (0: not set). Call it on the main thread before the node starts. */
+void sr_memory_configure(uint64_t setting_bytes);
+
+#endif

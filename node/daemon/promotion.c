@@ -1,0 +1,462 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the running node's part in a takeover, which replaces its cluster by a new one, the
+ * successor. The file has two jobs.
+ *
+ * On a standby, it executes the steps of `strongroom cluster promote` (decision 0138).
+ * node/failover/acceptor.h has the rules, and this file provides the certificates, the disk, and
+ * consensus. A standby first detaches, which means that it ignores its leader, so that its log no
+ * longer changes. The most advanced one, the source, also reads the backup targets for changes of
+ * access that the standbys have missed.
+ *
+ * On any member, it verifies a successor that a peer or a backup target reports. That can stop the
+ * node for good, so it needs an operator's signature, or the reports of a majority of the standbys
+ * (decision 0139).
+ *
+ * Both jobs end by recording the successor in DIR/lineage. The next start does the rest, while
+ * consensus is stopped (node/failover/startup.h).
+ *
+ * Three mutexes keep slow work from delaying other calls. failover_mutex serializes the changes of
+ * DIR/lineage, and is held during their I/O. lineage_mutex guards only the copy in memory, so that
+ * its readers never wait for the disk. backup_read.mutex is held while the targets are read.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "node/daemon/node_internal.h"
+#include "node/failover/acceptor.h"
+#include "node/failover/startup.h"
+#include "node/net/tls_signature.h"
+#include "proto/generation.h"
+#include "proto/lineage.h"
+#include "proto/message.h"
+#include "storage/state/cluster/cluster.h"
+
+/* If the disk takes longer, the step fails with SR_AGAIN, and the node follows its leader again. */
+#define DETACH_TIMEOUT_MS 10000
+#define POLL_MS           5
+/* For how long check_backups reuses the last read of the targets. That is usually long enough for
+ * an operator to consent to the losses. After that, a Detach call waits for another read. */
+#define BACKUP_READ_AGE_MS_MAX 60000
+
+/* ---- Signatures ---- */
+
+/* Which members report a successor. Certificates and CAs change while an old machine is away, and
+ * it must still stop when it returns. So the reports of members can replace a part of the
+ * verification (decision 0139). */
+enum confirmation {
+    UNCONFIRMED,
+    BY_ONE,     /* a voter, or the only standby: the signer may have been revoked */
+    BY_MAJORITY /* of two or more standbys, which could stop the cluster anyway */
+};
+
+/* The argument of check_signature. */
+struct verification {
+    struct sr_node *node;
+    struct sr_statement reported; /* the decision that has the confirmation */
+    enum confirmation confirmation;
+};
+
+/* Implements struct sr_verifier. With @member, the signature must be by that member's peer
+ * certificate. Otherwise it must be by an operator's client certificate. */
+static int check_signature(void *arg, const Strongroom__Signature *signature,
+                           const struct sr_statement *statement, const char *member,
+                           struct sr_err *err)
+{
+    struct verification *verification = arg;
+    struct sr_node *node = verification->node;
+    const struct sr_config *config = atomic_load(&node->shared_config);
+    /* A lineage can list several promotions, but the members have confirmed only one of them. */
+    enum confirmation confirmation =
+        memcmp(statement->digest, verification->reported.digest, SR_SHA256_BYTES) == 0
+            ? verification->confirmation
+            : UNCONFIRMED;
+    if (confirmation == BY_MAJORITY) {
+        return SR_OK;
+    }
+    bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
+    if (member == NULL &&
+        !sr_policy_lists(config->cluster.failover_operators,
+                         config->cluster.failover_operators_count, signature->name) &&
+        !(is_approval &&
+          sr_policy_lists(config->policy.cluster.administrators,
+                          config->policy.cluster.administrators_count, signature->name))) {
+        return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
+                          is_approval ? " or cluster.administrators" : "");
+    }
+    struct sr_tls_port *port =
+        sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT);
+    /* A decision must stop an old machine that returns after the operator's certificate has
+     * expired. All other statements are used at once. */
+    bool expires = statement->kind != SR_STATEMENT_DECISION;
+    enum sr_tls_tolerance tolerance = expires                  ? SR_TLS_STRICT
+                                      : confirmation == BY_ONE ? SR_TLS_ALLOW_REVOKED
+                                                               : SR_TLS_ALLOW_EXPIRED;
+    struct sr_bytes digest = {statement->digest, sizeof(statement->digest)};
+    return sr_tls_check_signature(port, signature, digest, member, tolerance, err);
+}
+
+/* ---- DIR/lineage ---- */
+
+int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err)
+{
+    struct sr_failover_storage storage = {node->store, node->log, &node->log_state};
+    int status = sr_failover_start(&node->dir, &storage, node->config, err);
+    node->lineage_file = sr_lineage_file_copy(node->dir.lineage);
+    node->is_detached = node->dir.lineage->detached;
+    return status;
+}
+
+Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg)
+{
+    struct sr_node *node = arg;
+    pthread_mutex_lock(&node->lineage_mutex);
+    Strongroom__V1__LineageFile *file = sr_lineage_file_copy(node->lineage_file);
+    pthread_mutex_unlock(&node->lineage_mutex);
+    return file;
+}
+
+/* Replaces DIR/lineage, and then the copy in memory. In the other order, a status could report a
+ * promise that a crash would undo. The caller holds the failover mutex. */
+static int write_file(struct sr_node *node, const Strongroom__V1__LineageFile *file,
+                      struct sr_err *err)
+{
+    SR_TRY(sr_lineage_file_write(node->dir.path, file, err));
+    /* @file can point into the old copy, so it is copied before that is freed. */
+    Strongroom__V1__LineageFile *copy = sr_lineage_file_copy(file);
+    pthread_mutex_lock(&node->lineage_mutex);
+    sr_lineage_file_free(node->lineage_file);
+    node->lineage_file = copy;
+    pthread_mutex_unlock(&node->lineage_mutex);
+    node->is_detached = copy->detached;
+    return SR_OK;
+}
+
+/* ---- The backups ---- */
+
+/* The caller of the next three functions holds the mutex of node->backup_read. */
+
+static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
+{
+    Strongroom__V1__FailoverReadResponse response = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
+    Strongroom__V1__FailoverLoss losses[SR_PROMOTION_LOSSES_MAX];
+    Strongroom__V1__FailoverLoss *list[SR_PROMOTION_LOSSES_MAX];
+    for (size_t i = 0; i < later->loss_count; i++) {
+        strongroom__v1__failover_loss__init(&losses[i]);
+        losses[i].text = later->losses[i].text;
+        losses[i].detail = later->losses[i].detail;
+        list[i] = &losses[i];
+    }
+    response.rows = later->changes.count;
+    response.losses = list;
+    response.n_losses = later->loss_count;
+    sr_buf_clear(out);
+    sr_message_append(out, &response.base);
+}
+
+static int read_backups(struct sr_node *node, uint64_t run_id, struct sr_err *err)
+{
+    struct sr_later_rows_options options = {.store = node->store,
+                                            .dir = &node->dir,
+                                            .config = atomic_load(&node->shared_config),
+                                            .committed_index = sr_store_applied_index(node->store),
+                                            .stopping = &node->stopping};
+    SR_AUTO_PTR(sr_later_rows_free) struct sr_later_rows *later = NULL;
+    SR_TRY(sr_later_rows_read(&options, &later, err));
+    /* A stop cancels the reads, so healthy targets would be reported as losses. */
+    if (node->stopping) {
+        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
+    }
+    pack_later_rows(later, &node->backup_read.response);
+    sr_buf_close(&node->backup_read.revoked);
+    node->backup_read.revoked = SR_TAKE(later->revoked);
+    sr_buf_close(&node->backup_read.revoked_names);
+    node->backup_read.revoked_names = SR_TAKE(later->revoked_names);
+    node->backup_read.run_id = run_id;
+    node->backup_read.finished_ms = sr_clock_monotonic_ms();
+    return SR_OK;
+}
+
+static bool is_revoked_in_backups(const struct sr_node *node, const char *name,
+                                  uint64_t revocation_id)
+{
+    struct sr_reader reader =
+        sr_reader_of(node->backup_read.revoked.data, node->backup_read.revoked.size);
+    bool is_revoked = false;
+    while (!is_revoked && sr_reader_left(&reader) > 0) {
+        is_revoked = sr_read_u64(&reader) == revocation_id;
+    }
+    reader =
+        sr_reader_of(node->backup_read.revoked_names.data, node->backup_read.revoked_names.size);
+    while (!is_revoked && sr_reader_left(&reader) > 0) {
+        is_revoked = sr_bytes_equal(sr_read_bytes(&reader, sr_read_u8(&reader)), sr_bytes_of(name));
+    }
+    return is_revoked;
+}
+
+int sr_node_read_backups(void *arg, uint64_t run_id, const char *actor, uint64_t revocation_id,
+                         struct sr_buf *out, struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    Strongroom__V1__FailoverReadResponse own = STRONGROOM__V1__FAILOVER_READ_RESPONSE__INIT;
+    pthread_mutex_lock(&node->backup_read.mutex);
+    /* The command's call can time out before the targets are read. Its retry has the same run ID,
+     * and gets the stored result. If it started over, it might never get one. The ID 0 is that of
+     * check_backups, and matches no run. */
+    bool is_known = run_id != 0 && run_id == node->backup_read.run_id;
+    int status = is_known ? SR_OK : read_backups(node, run_id, err);
+    /* The stored response is independent of the caller. Protobuf merges two packed messages in a
+     * row into one, so the caller's own field is appended. */
+    if (status == SR_OK) {
+        own.revokes_caller = is_revoked_in_backups(node, actor, revocation_id);
+        sr_buf_append(out, node->backup_read.response.data, node->backup_read.response.size);
+        sr_message_append(out, &own.base);
+    }
+    pthread_mutex_unlock(&node->backup_read.mutex);
+    return status;
+}
+
+/* Rejects a Detach call with SR_KEY if the backups revoke one of its certificates.
+ *
+ * Standbys that were cut off can have missed the revocation of a stolen certificate. The command
+ * checks that too, but a thief need not use the command. No promotion is decided unless its source,
+ * the first voter, has stored the proposal, so it is enough that the source checks. It has usually
+ * just read the backups for the command. */
+static int check_backups(struct sr_node *node, const struct sr_failover_call *call,
+                         struct sr_err *err)
+{
+    const Strongroom__Promotion *decision = call->request->decision;
+    const Strongroom__Signature *approval = call->request->approval;
+    if (call->method != SR_FAILOVER_DETACH || decision == NULL || decision->n_voters == 0 ||
+        decision->voters[0] != node->dir.member_id) {
+        return SR_OK;
+    }
+    struct sr_tls_port *port = sr_certificates_port(node->certificates, SR_PORT_CLIENT);
+    uint64_t approver = approval != NULL ? sr_tls_signer_revocation_id(port, approval) : 0;
+    pthread_mutex_lock(&node->backup_read.mutex);
+    uint64_t read_ms = node->backup_read.finished_ms;
+    bool is_recent = read_ms != 0 && sr_clock_monotonic_ms() - read_ms <= BACKUP_READ_AGE_MS_MAX;
+    int status = is_recent ? SR_OK : read_backups(node, 0, err);
+    if (status == SR_OK && is_revoked_in_backups(node, call->actor, call->revocation_id)) {
+        status = sr_err_set(err, SR_KEY, "the backups show that this certificate has been revoked");
+    } else if (status == SR_OK && approval != NULL &&
+               is_revoked_in_backups(node, approval->name, approver)) {
+        status = sr_err_set(err, SR_KEY,
+                            "the backups show that the second certificate has been revoked");
+    }
+    pthread_mutex_unlock(&node->backup_read.mutex);
+    return status;
+}
+
+/* ---- Steps ---- */
+
+/* Waits until the log and the state are final and durable, so that a crash changes neither. The
+ * source is chosen by the positions that detached standbys report, and the decision names its exact
+ * position. */
+static int await_final_position(struct sr_node *node, struct sr_err *err)
+{
+    for (unsigned ms = 0; ms < DETACH_TIMEOUT_MS; ms += POLL_MS) {
+        struct sr_consensus_info info;
+        sr_consensus_info(node->consensus, &info);
+        uint64_t applied = sr_store_applied_index(node->store);
+        if (info.is_detached && sr_store_durable_index(node->store) == applied) {
+            return SR_OK;
+        }
+        if (info.is_detached) {
+            sr_consensus_flush(node->consensus, applied);
+        }
+        if (!sr_clock_sleep(POLL_MS, &node->stopping)) {
+            break;
+        }
+    }
+    return sr_err_set(err, SR_AGAIN, "the node has not finished writing its log and its state");
+}
+
+static int accept_step(struct sr_node *node, const struct sr_failover_call *call,
+                       sr_failover_status *own, struct sr_verifier *verifier, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_lineage_file_free) Strongroom__V1__LineageFile *next = NULL;
+    SR_TRY(sr_failover_accept(node->lineage_file, own, verifier, call, &next, err));
+    /* The position must be final before the file, and so the status, shows the node as detached. */
+    if (next->detached && !node->is_detached) {
+        sr_consensus_detach(node->consensus, true);
+        SR_TRY(await_final_position(node, err));
+    }
+    return write_file(node, next, err);
+}
+
+static int run_step(struct sr_node *node, const struct sr_failover_call *call,
+                    sr_failover_status own, struct sr_err *err)
+{
+    struct sr_verifier verifier = {check_signature, &(struct verification){.node = node}};
+    struct sr_consensus_info info;
+    if (node->stopping || node->restarting) { /* consensus may be gone: see sr_node_stop */
+        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
+    }
+    sr_consensus_info(node->consensus, &info);
+    /* The status is completed under the failover mutex, so that it has the promises of a concurrent
+     * call that came first. */
+    sr_failover_describe(node->lineage_file, &info, node->store, &own);
+    int status = accept_step(node, call, &own, &verifier, err);
+    /* Consensus follows the file. This resumes replication after a cancellation, and also after a
+     * step that has detached consensus, but has then failed. */
+    sr_consensus_detach(node->consensus, node->is_detached);
+    return status;
+}
+
+static void report(struct sr_node *node, const char *operation, const char *message,
+                   const char *actor)
+{
+    char detail[SR_ACTOR_BYTES_MAX + 4];
+    sr_log(SR_LOG_WARN, "failover", message, "actor=\"%s\"", actor);
+    (void)snprintf(detail, sizeof(detail), "by %s", actor);
+    sr_node_audit(node, operation, detail);
+}
+
+int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_failover_status *own,
+                     struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    /* This can be slow, so it runs before the mutex is taken. Its failure does not return at once,
+     * because the denial must be reported, and the rate limit for that needs the mutex. */
+    int status = check_backups(node, call, err);
+    bool is_allowed = status == SR_OK;
+    pthread_mutex_lock(&node->failover_mutex);
+    bool was_detached = node->is_detached;
+    if (is_allowed) {
+        status = run_step(node, call, *own, err);
+    }
+    bool is_detached = node->is_detached;
+    bool reports_denial =
+        status == SR_KEY && sr_log_rate_allows(&node->denied_steps, &(unsigned){0});
+    pthread_mutex_unlock(&node->failover_mutex);
+    if (is_detached && !was_detached) {
+        report(node, "node.detach", "detached from the cluster for a promotion", call->actor);
+    } else if (was_detached && !is_detached) {
+        report(node, "node.attach", "promotion canceled; following the leader again", call->actor);
+    } else if (reports_denial) {
+        report(node, "node.promotion_denied", "denied a promotion without valid certificates",
+               call->actor);
+    }
+    SR_TRY(status);
+    /* The node enters the new cluster only at startup, so the main thread restarts it. */
+    if (call->method == SR_FAILOVER_PROMOTE) {
+        atomic_store(&node->restarting, true);
+        sem_post(&node->wake);
+    }
+    return SR_OK;
+}
+
+/* ---- A successor ---- */
+
+/* Records that @reporter has the successor that @decision has created, and returns how far the
+ * reports so far confirm it. A single standby never counts as BY_MAJORITY, because one compromised
+ * machine could then stop the cluster without any operator's signature. */
+static enum confirmation confirm(struct sr_node *node, const Strongroom__Membership *membership,
+                                 uint64_t reporter, const struct sr_statement *decision)
+{
+    size_t standbys = 0;
+    size_t reports = 0;
+    bool is_voter = false;
+    for (size_t i = 0; i < membership->n_members && i < SR_MEMBERS_MAX; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        is_voter |= member->id == reporter && member->voter;
+        if (member->id == reporter) {
+            node->successor_reports[i].member = reporter;
+            node->successor_reports[i].decision = *decision;
+        }
+        standbys += member->standby;
+        /* Reports are stored by position, and positions shift when the membership changes.
+         * Comparing the ID keeps a report from counting for another member. */
+        reports += member->standby && node->successor_reports[i].member == member->id &&
+                   memcmp(node->successor_reports[i].decision.digest, decision->digest,
+                          SR_SHA256_BYTES) == 0;
+    }
+    bool is_majority = reports > standbys / 2;
+    return is_majority && reports > 1 ? BY_MAJORITY
+           : is_majority || is_voter  ? BY_ONE
+                                      : UNCONFIRMED;
+}
+
+/* Reports a successor that is forged, or that this node cannot verify. The node keeps serving, so
+ * two clusters may be accepting writes. The recorded time makes the status show that as
+ * critical. */
+static void ignore_successor(void *arg, const Strongroom__Generation *generation,
+                             const char *reason)
+{
+    struct sr_node *node = arg;
+    unsigned suppressed = 0;
+    node->unverified_successor_ns = sr_clock_monotonic_ns();
+    if (sr_log_rate_allows(&node->ignored_successors, &suppressed)) {
+        sr_log(SR_LOG_ERROR, "failover", "ignoring a successor that cannot be verified",
+               "cluster=%016" PRIx64 " generation=%" PRIu64 " reason=\"%s\" suppressed=%u",
+               generation->cluster_id, generation->number, reason, suppressed);
+    }
+}
+
+/* As sr_verified_successor, and reports a failed verification. Any thread. */
+static Strongroom__Lineage *verify_successor(struct verification *verification,
+                                             const Strongroom__Lineage *lineage)
+{
+    struct sr_node *node = verification->node;
+    struct sr_verifier verifier = {check_signature, verification};
+    struct sr_err err = {0};
+    SR_AUTO_PTR(sr_lineage_file_free)
+    Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    struct sr_predecessor self = {
+        .generation = sr_generation_of(membership, file->lineage, node->dir.current_cluster_id),
+        .proposal = file->proposal,
+        .policy = &atomic_load(&node->shared_config)->policy};
+    Strongroom__Lineage *successor = sr_verified_successor(&verifier, &self, lineage, &err);
+    /* SR_NOT_FOUND means that the lineage does not claim to supersede this cluster. */
+    if (successor == NULL && err.status != SR_NOT_FOUND) {
+        Strongroom__Generation generation = sr_generation_of_lineage(lineage);
+        ignore_successor(node, &generation, err.text);
+    }
+    return successor;
+}
+
+/* Verifies a lineage from a backup target, which no member has confirmed. */
+static bool is_successor(void *arg, const Strongroom__Lineage *lineage)
+{
+    SR_AUTO_PTR(sr_lineage_free)
+    Strongroom__Lineage *successor = verify_successor(&(struct verification){.node = arg}, lineage);
+    return successor != NULL;
+}
+
+struct sr_successor_checks sr_node_successor_checks(struct sr_node *node)
+{
+    return (struct sr_successor_checks){
+        .verify = is_successor, .ignore = ignore_successor, .arg = node};
+}
+
+/* Runs on the consensus thread, which stops the node if this returns true. The main thread then
+ * writes the successor to the disk, in sr_node_record_successor. */
+bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage)
+{
+    struct sr_node *node = arg;
+    struct verification verification = {.node = node};
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    const Strongroom__Promotion *promotion =
+        sr_lineage_successor(lineage, node->dir.current_cluster_id);
+    if (promotion != NULL) {
+        verification.reported = sr_statement_of_promotion(SR_STATEMENT_DECISION, promotion);
+        verification.confirmation = confirm(node, membership, member, &verification.reported);
+    }
+    node->successor = verify_successor(&verification, lineage);
+    return node->successor != NULL;
+}
+
+int sr_node_record_successor(struct sr_node *node, struct sr_err *err)
+{
+    atomic_store(&node->stopping, true); /* ends a wait in sr_node_failover */
+    pthread_mutex_lock(&node->failover_mutex);
+    Strongroom__V1__LineageFile file = *node->lineage_file;
+    file.successor = node->successor;
+    int status = write_file(node, &file, err);
+    pthread_mutex_unlock(&node->failover_mutex);
+    return status;
+}

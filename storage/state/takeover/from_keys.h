@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Adds the control rows for what a restore has learned only from its subject keys. A control row
+ * records a fact that a takeover must not roll back, and of two versions, the one with the higher
+ * stamp wins. A subject key encrypts one person's records, and an erasure destroys it.
+ *
+ * The keys are stored more often than backups, so they can show an erasure, a request for one, or a
+ * cancellation that no backup has. The restored cluster acts on that, and completes the erasure.
+ * Without a row, a later recovery from an old disk would revive the person.
+ *
+ * The keys do not show when the change was made. So a row gets the lowest stamp that replaces the
+ * store's own, and the original row replaces it in turn if it is ever merged. With a higher stamp,
+ * a later takeover could repeat an erasure on the records of a person who has returned since.
+ */
+#ifndef SR_STORAGE_STATE_TAKEOVER_FROM_KEYS_H
+#define SR_STORAGE_STATE_TAKEOVER_FROM_KEYS_H
+
+#include "storage/mvcc/store.h"
+
+/* Adds the missing rows, and flushes @store. The store must have no threads, because this does the
+ * work of both apply and the flush. All other rows must be installed and flushed first: rows are
+ * read only from the database, so the others would appear to be missing. Do not call it for
+ * distrusted keys, or later takeovers would repeat an erasure that a compromised member has forged.
+ *
+ * Blocks. Returns the store's errors, or SR_CORRUPT or SR_FORMAT if one of its rows is invalid.
+ * Only some rows may then be added, so discard the store. */
+int sr_control_add_from_keys(struct sr_store *store, struct sr_err *err);
+
+#endif

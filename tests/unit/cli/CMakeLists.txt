@@ -1,0 +1,4 @@
+# The command is no library, so a test compiles the files that it needs.
+set(cli ${CMAKE_SOURCE_DIR}/cli)
+strongroom_test(cli_witness access/test_witness.c strongroom_static sr_proto sr_config)
+target_sources(test_cli_witness PRIVATE ${cli}/access/witness.c ${cli}/util/output.c ${cli}/util/progress.c ${cli}/util/text.c)
