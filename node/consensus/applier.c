@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the storage thread and the flush thread. Each sleeps on its own mailbox. The storage thread
- * receives entries there; the flush thread is only woken, and checks the store for work.
+ * Runs the storage thread, which applies committed entries to a *memtable* in memory, and the flush
+ * thread, which writes a *frozen* memtable to LMDB while the next one fills. Until then, the Raft
+ * log makes the entries durable, so results do not wait for the flush. Each thread sleeps on its
+ * own mailbox. The storage thread receives entries there; the flush thread is only woken, and
+ * checks the store for work.
  *
  * When both memtables are full, the storage thread waits for the flush thread. The apply backlog
  * then grows until the consensus loop stops proposing.
  *
  * While clients are active, the flush thread compacts in separate transactions of bounded duration,
- * so that compaction does not cause this (decision 0107).
+ * because compaction (the removal of old versions) would otherwise delay flushes until both
+ * memtables are full (decision 0107).
  */
 #include "node/consensus/applier.h"
 
@@ -26,7 +30,8 @@
 
 /* Interval at which the idle flush thread checks free disk space, and retries on a full disk. */
 #define FLUSH_IDLE_MS 1000
-/* From this load on, in thousandths of a core, clients are active. */
+/* From this load on, in thousandths of a core, clients are active. Below it, compaction runs at
+ * full speed, because it delays few writes. */
 #define ACTIVE_LOAD 20
 
 struct entry {
@@ -50,7 +55,9 @@ struct sr_applier {
     pthread_t flush_thread;
     struct sr_mailbox entries;
     struct sr_mailbox flush_wakeups;
-    struct sr_mailbox flushed; /* wakes the storage thread when a memtable is free */
+    /* Wakes the storage thread when a memtable is free. It cannot wait for that on the mailbox of
+     * entries, where any queued entry would end the wait at once. */
+    struct sr_mailbox flushed;
     struct outbox outboxes[SR_ORIGINS_MAX];
     struct sr_compaction_pacer pacer; /* of the flush thread */
     bool has_dropped; /* of the storage thread: it dropped an entry, so it applies no later one */
@@ -63,6 +70,8 @@ struct sr_applier {
     atomic_bool no_space; /* at the last flush */
 };
 
+/* Both threads can fail at once, but only the first reports. The node then stops, because it would
+ * diverge from the others if it continued after an entry that it could not apply or store. */
 static void fail_applier(struct sr_applier *applier, const struct sr_err *err)
 {
     if (!atomic_exchange(&applier->failed, true)) {
@@ -86,12 +95,16 @@ static size_t origin_slot(const struct sr_origins *origins, uint64_t origin)
     return slot;
 }
 
+/* An origin identifies the client loop that proposed a command. Apply need not build a response for
+ * another node's client. */
 static bool is_local_origin(void *arg, uint64_t origin)
 {
     struct sr_applier *applier = arg;
     return origin_slot(applier->options.origins, origin) < applier->options.origins->count;
 }
 
+/* Receives an outcome once its entry is visible to readers, so a client can read its own write. An
+ * outcome without a local origin is dropped, because no client waits for it here. */
 static void deliver(void *arg, struct sr_outcome *outcome)
 {
     struct sr_applier *applier = arg;
@@ -105,6 +118,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     result->revision = outcome->revision;
     result->term = outcome->term;
     result->body = outcome->body;
+    /* The result owns the body now. */
     outcome->body = (struct sr_buf){0};
 
     struct outbox *outbox = &applier->outboxes[slot];
@@ -126,6 +140,8 @@ static void post_results(struct sr_applier *applier)
     }
 }
 
+/* Hands the active memtable to the flush thread if it is due, or with @force, at any size. Only one
+ * can be frozen at a time, so the callers try again after each entry and each flush. */
 static void freeze(struct sr_applier *applier, bool force)
 {
     if (sr_store_freeze(applier->options.store, force)) {
@@ -138,9 +154,11 @@ static void freeze(struct sr_applier *applier, bool force)
 static bool await_memtable(struct sr_applier *applier)
 {
     while (sr_store_is_full(applier->options.store) && !atomic_load(&applier->failed)) {
+        /* The flush cannot succeed, so waiting for it would keep the node from exiting. */
         if (atomic_load(&applier->stop_storage) && atomic_load(&applier->no_space)) {
             return false;
         }
+        /* A failed flush sends no wakeup, so the wait needs a timeout. */
         sr_mailbox_wait(&applier->flushed, FLUSH_IDLE_MS);
         freeze(applier, false);
     }
@@ -158,10 +176,13 @@ static int apply_entry(struct sr_applier *applier, const struct entry *entry, st
     uint64_t epoch = sr_store_membership_epoch(store);
     int status = sr_entry_apply(store, entry->index, &as_logged, &sink, err);
     if (status == SR_OK && sr_store_membership_epoch(store) != epoch) {
-        /* A standby that restarts without a leader cannot replay its log, so a promotion uses the
-         * flushed membership. */
+        /* Flush a new membership at once. A standby (a learner in another region) that restarts
+         * without a leader cannot learn what is committed, and so cannot replay its log. Its
+         * promotion then has only the flushed membership. */
         sr_applier_flush(applier, entry->index);
     }
+    /* Apply skips an invalid command, because failing would stop every member at each start. It
+     * returns SR_OK then, so the counter is what shows it. */
     if (sr_counter_read(skipped) != before) {
         sr_log(SR_LOG_ERROR, "applier", "skipped an invalid command in the Raft log", "index=%llu",
                (unsigned long long)entry->index);
@@ -176,6 +197,8 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
     while (list != NULL) {
         struct entry *entry = sr_container(list, struct entry, msg);
         list = list->next;
+        /* Space may return after an entry was dropped, but applying a later one would leave a
+         * gap. */
         applier->has_dropped = applier->has_dropped || !await_memtable(applier);
         if (!applier->has_dropped) {
             struct sr_err err;
@@ -183,6 +206,7 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
                 sr_err_prefix(&err, "failed to apply entry %llu", (unsigned long long)entry->index);
                 fail_applier(applier, &err);
             }
+            /* Waiting clients take priority over the watchers, which are notified next. */
             post_results(applier);
             sr_store_notify(applier->options.store);
             freeze(applier, false);
@@ -213,6 +237,8 @@ static void *storage_main(void *arg)
             sr_mailbox_wait(&applier->entries, (unsigned)(freeze_ms - now_ms));
         }
         now_ms = sr_clock_monotonic_ms();
+        /* Freeze even a memtable that is not full. Otherwise the durable index would not advance
+         * under light load, and compaction of the Raft log waits for it. */
         if (now_ms >= freeze_ms || is_flush_awaited(applier)) {
             freeze_ms = now_ms + SR_FLUSH_INTERVAL_MS;
             freeze(applier, true);
@@ -231,7 +257,9 @@ static bool should_pace(const struct sr_applier *applier)
            sr_gauge_read(&metrics->in_use_bytes) < sr_gauge_read(&metrics->limit_bytes) / 4 * 3;
 }
 
-/* Writes a batch of compaction if one is due, and then the frozen memtable. */
+/* Writes a batch of compaction if one is due, and then the frozen memtable. They are separate
+ * transactions, so that the pacer measures the compaction alone. Work that remains afterward shows
+ * that the batch used its entire allowance. */
 static int flush_paced(struct sr_applier *applier, struct sr_err *err)
 {
     struct sr_store *store = applier->options.store;
@@ -247,7 +275,8 @@ static int flush_paced(struct sr_applier *applier, struct sr_err *err)
     return sr_store_flush_part(store, true, 0, err);
 }
 
-/* Flushes once. Returns false if the flush should be retried later. */
+/* Flushes once. Returns false if the disk is full or the applier has failed. The caller then sleeps
+ * although work remains, or it would spin on a full disk. */
 static bool flush_once(struct sr_applier *applier, bool is_paced)
 {
     struct sr_err err;
@@ -261,9 +290,11 @@ static bool flush_once(struct sr_applier *applier, bool is_paced)
         if (is_flush_awaited(applier)) {
             sr_mailbox_wake(&applier->entries); /* the next memtable can be frozen now */
         }
+        /* Compaction of the Raft log may be waiting for the new durable index. */
         applier->options.on_durable(applier->options.arg);
         return true;
     }
+    /* The frozen memtable is intact, so a full disk only delays the flush. */
     if (status == SR_NO_SPACE) {
         if (!atomic_exchange(&applier->no_space, true)) {
             sr_log(SR_LOG_WARN, "applier", "database out of space; writes are paused",
@@ -286,6 +317,8 @@ static void *flush_main(void *arg)
         if (!has_work) {
             sr_mailbox_wait(&applier->flush_wakeups, FLUSH_IDLE_MS);
         } else if (is_paced && now_ns < applier->pacer.due_ns) {
+            /* A frozen memtable ends this pause, because only compaction is paced. The time is
+             * rounded up so that the loop does not spin. */
             sr_mailbox_wait(&applier->flush_wakeups,
                             (int64_t)((applier->pacer.due_ns - now_ns) / 1000000 + 1));
         }
@@ -312,6 +345,7 @@ struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
 static void flush_rest(struct sr_applier *applier)
 {
     struct sr_err err;
+    /* There can be two memtables: one that is already frozen, and the active one. */
     for (int i = 0; i < 2 && !atomic_load(&applier->failed); i++) {
         if (sr_store_flush(applier->options.store, &err) != SR_OK) {
             sr_log(SR_LOG_WARN, "applier",
@@ -325,6 +359,7 @@ static void flush_rest(struct sr_applier *applier)
 
 void sr_applier_stop(struct sr_applier *applier)
 {
+    /* The storage thread stops first, because it may need flushes to finish its queue. */
     atomic_store(&applier->stop_storage, true);
     sr_mailbox_wake(&applier->entries);
     pthread_join(applier->storage_thread, NULL);
@@ -338,6 +373,7 @@ void sr_applier_stop(struct sr_applier *applier)
     sr_free(applier);
 }
 
+/* Copies @data, which is valid only during the call, but is applied later on the storage thread. */
 static struct entry *entry_new(uint64_t index, const uint8_t *data, size_t size)
 {
     sr_check(data != NULL || size == 0);
@@ -355,19 +391,26 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
     struct entry *entry = entry_new(index, data, size);
     entry->term = term;
     entry->type = type;
+    /* Count before posting, or the storage thread could subtract first, and the counts would
+     * wrap. */
     atomic_fetch_add(&applier->backlog_entries, 1);
     atomic_fetch_add(&applier->backlog_bytes, size);
+    /* The wakeup waits for the end of the consensus loop's iteration, so that the storage thread
+     * gets all of its entries together, and does not preempt it. */
     sr_mailbox_post_deferred(&applier->entries, &entry->msg);
 }
 
 void sr_applier_flush(struct sr_applier *applier, uint64_t index)
 {
+    /* A later index would force a flush after every entry until it is reached. */
     sr_check(index <= sr_store_applied_index(applier->options.store));
     uint64_t awaited = 0;
     while (awaited < index &&
            !atomic_compare_exchange_weak(&applier->awaited_index, &awaited, index)) {
-        /* keep the maximum across concurrent callers */
+        /* Keep the maximum, or a request for an earlier index would cancel that of another
+         * caller. */
     }
+    /* Only the storage thread may freeze a memtable. */
     sr_mailbox_wake(&applier->entries);
 }
 

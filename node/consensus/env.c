@@ -2,6 +2,11 @@
  *
  * Implements the core's environment for a real node: clock, log, peer links, state machine, and
  * delivery of results to clients.
+ *
+ * The core (libraft and the code around it) reaches the outside only through this table, so that
+ * the simulator can run the same code with its own. The functions run on the consensus loop, or on
+ * the thread that starts or stops it. Blocking there delays heartbeats, so log writes, tasks, and
+ * committed entries are queued for other threads.
  */
 #include <errno.h>
 #include <string.h>
@@ -17,23 +22,30 @@
 void sr_consensus_fail(void *arg, const struct sr_err *err)
 {
     struct sr_consensus *consensus = arg;
+    /* Several threads can fail, often as a result of each other. Only the first cause is
+     * reported. */
     if (!atomic_exchange(&consensus->failed, true)) {
         consensus->options.on_failure(consensus->options.arg, err);
     }
 }
 
+/* This clock excludes pauses of the process, so that a resumed machine does not see all timeouts
+ * expire at once (decision 0034). */
 static uint64_t env_now_ns(void *arg)
 {
     (void)arg;
     return sr_clock_monotonic_ns();
 }
 
+/* Only for times that are written to the log, never for timeouts. */
 static uint64_t env_wall_ms(void *arg)
 {
     (void)arg;
     return sr_clock_wall_ms();
 }
 
+/* The values must differ between starts, because they distinguish this process from earlier
+ * ones. */
 static uint32_t env_random(void *arg)
 {
     (void)arg;
@@ -42,6 +54,8 @@ static uint32_t env_random(void *arg)
     return value;
 }
 
+/* The core uses this blocking read to load the log at startup. Later reads for followers are
+ * tasks. */
 static int env_log_read(void *arg, uint64_t index, struct sr_buf *scratch,
                         struct sr_raftlog_entry *ret_entry, struct sr_err *err)
 {
@@ -49,6 +63,8 @@ static int env_log_read(void *arg, uint64_t index, struct sr_buf *scratch,
     return sr_raftlog_read(consensus->options.log, index, scratch, ret_entry, err);
 }
 
+/* Writes the first entry of a new log. It can bypass the writer thread, which has no work before
+ * the core has started. */
 static int env_log_append_now(void *arg, const struct sr_raftlog_entry *entry, struct sr_err *err)
 {
     struct sr_consensus *consensus = arg;
@@ -62,12 +78,15 @@ static int env_get_metadata(void *arg, struct sr_buf *ret_data, struct sr_err *e
     return sr_raftlog_get_metadata(consensus->options.log, ret_data, err);
 }
 
+/* This blocks on purpose: a vote must be durable before it is sent (Raft thesis, section 3.8). */
 static int env_set_vote(void *arg, uint64_t term, uint64_t voted_for, struct sr_err *err)
 {
     struct sr_consensus *consensus = arg;
     return sr_raftlog_set_vote(consensus->options.log, term, voted_for, err);
 }
 
+/* Durably records that this node's disk was rolled back, so that a restart does not forget it and
+ * vote without restriction. A finding with the member 0 clears the record. */
 static int env_set_finding(void *arg, const struct sr_rollback_finding *finding, struct sr_err *err)
 {
     struct sr_consensus *consensus = arg;
@@ -90,10 +109,12 @@ static bool env_send(void *arg, uint64_t member, const Strongroom__Envelope *env
                      const struct sr_bytes *payload, size_t payload_count)
 {
     struct sr_consensus *consensus = arg;
+    /* The links are opened after the core has started, and closed before it stops. */
     return consensus->peers != NULL &&
            sr_peers_send(consensus->peers, member, envelope, payload, payload_count);
 }
 
+/* Storage does not include raft.h, and has its own enum, to which env_apply casts. */
 _Static_assert((int)SR_ENTRY_COMMAND == RAFT_COMMAND && (int)SR_ENTRY_BARRIER == RAFT_BARRIER &&
                    (int)SR_ENTRY_CONFIGURATION == RAFT_CHANGE,
                "entry types must match libraft's");
@@ -104,12 +125,15 @@ static bool env_is_up(void *arg, uint64_t member)
     return consensus->peers != NULL && sr_peers_is_up(consensus->peers, member);
 }
 
+/* Keeps invalid commands out of the log. A standby (a learner in another region) is trusted less,
+ * and may propose no administrative commands (decision 0140). @learner is 0 for a voter. */
 static bool env_is_command(void *arg, struct sr_bytes packed, uint64_t learner)
 {
     const struct sr_consensus *consensus = arg;
     for (size_t i = 0; learner != 0 && i < consensus->membership.link_count; i++) {
         const struct sr_consensus_link *link = &consensus->membership.links[i];
-        /* A standby can invent a member in a hint. */
+        /* A learned member is known only from a peer's report. A standby could invent one to escape
+         * its restrictions, so they apply to both. */
         if (link->id == learner && (link->is_standby || link->is_learned)) {
             return sr_command_allows_standby(packed, learner);
         }
@@ -128,10 +152,14 @@ static void env_apply_backlog(void *arg, size_t *ret_entries, size_t *ret_bytes)
 {
     struct sr_consensus *consensus = arg;
     sr_applier_backlog(consensus->applier, ret_entries, ret_bytes);
+    /* The core stops proposing at the limits. Near them, the storage thread must wake the loop when
+     * it makes progress, or proposals would wait for the next tick. */
     atomic_store(&consensus->is_backed_up, *ret_entries > SR_APPLY_ENTRIES_MAX / 2 ||
                                                *ret_bytes > sr_budget(SR_BUDGET_APPLY) / 2);
 }
 
+/* Applied changes are flushed later. The core compacts the log only up to this index, because a
+ * restart must replay the rest. */
 static uint64_t env_durable_index(void *arg)
 {
     struct sr_consensus *consensus = arg;
@@ -145,6 +173,8 @@ static void env_post_result(void *arg, uint64_t origin, uint64_t sequence, enum 
     sr_origins_post_result(consensus->options.origins, origin, sequence, error, index);
 }
 
+/* Releases what sr_consensus_propose has reserved. Doing so only now makes the limits cover
+ * commands in flight too. */
 static void env_proposal_done(void *arg, struct sr_proposal *proposal)
 {
     struct sr_consensus *consensus = arg;
@@ -164,6 +194,7 @@ static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error err
 static void env_snapshot_needed(void *arg, uint64_t member)
 {
     struct sr_consensus *consensus = arg;
+    /* The daemon always sets the callback, but unit tests run without snapshot transfers. */
     if (consensus->options.on_snapshot_needed != NULL) {
         consensus->options.on_snapshot_needed(consensus->options.arg, member);
     }

@@ -3,6 +3,10 @@
  * Runs the consensus loop. Each iteration feeds frames, mailbox messages, and ticks into the core.
  * Before the loop blocks again (uv_prepare), the core processes them together, and the links send
  * their queued frames.
+ *
+ * The *core* is libraft and the code around it, and only this thread calls it while the loop runs.
+ * Processing inputs together lets commands share a log entry, and frames share a system call. For
+ * the same reason, the wakeups of other threads are deferred to the end of the iteration.
  */
 #include "node/consensus/loop.h"
 #include "base/alloc.h"
@@ -17,6 +21,7 @@ static void take_proposals(struct sr_consensus *consensus)
     struct sr_msg *list = sr_mailbox_take(&consensus->proposals);
     while (list != NULL) {
         struct sr_msg *msg = list;
+        /* Read the link first, here and below, because the core reuses it or frees the message. */
         list = msg->next;
         sr_core_propose(consensus->core, sr_container(msg, struct sr_proposal, msg));
     }
@@ -32,6 +37,9 @@ static void take_reads(struct sr_consensus *consensus)
     }
 }
 
+/* Returns finished disk work to the core. *Ops* are appends and truncations of the log, and are
+ * passed on oldest first, because each stands for the entire log up to it. *Tasks* are slower jobs,
+ * such as reading old entries, and come from another thread. */
 static void take_done(struct sr_consensus *consensus)
 {
     struct sr_msg *list = sr_mailbox_take(&consensus->ops_done);
@@ -48,11 +56,16 @@ static void take_done(struct sr_consensus *consensus)
     }
 }
 
+/* Passes the applied index and the membership (the replicated list of members) to the core. */
 static void take_applied(struct sr_consensus *consensus)
 {
     uint64_t applied = 0;
     uint64_t epoch = 0;
-    do { /* the core must get the membership of exactly that index: see its rule 5 */
+    /* The storage thread keeps applying, so repeat until the membership is unchanged after the
+     * index was read. With too low an index, the core would consider a new membership durable too
+     * early. A leader could then reduce the voters to two, crash, and be unable to identify the
+     * other voter, which it needs (core/membership.c, rule 5). */
+    do {
         epoch = consensus->membership.epoch;
         applied = sr_store_applied_index(consensus->options.store);
         sr_consensus_membership_sync(consensus);
@@ -60,16 +73,22 @@ static void take_applied(struct sr_consensus *consensus)
     sr_core_applied(consensus->core, applied);
 }
 
+/* Wakeups are merged, and do not identify their cause, so each one checks all of these inputs. */
 static void on_wake(void *arg)
 {
     struct sr_consensus *consensus = arg;
     if (atomic_load(&consensus->failed)) {
         return; /* the node is about to stop, which fails all pending requests */
     }
+    /* These two come first, because they restrict what the core does with further input. A
+     * successor (a cluster that has taken over) stops it, and a standby that is detached for a
+     * promotion must keep its log unchanged. */
     sr_consensus_successor_take(consensus);
     sr_core_detach(consensus->core, atomic_load(&consensus->is_detached));
     take_done(consensus);
     sr_core_log_full(consensus->core, atomic_load(&consensus->log_full));
+    /* Both transfer leadership. A shutdown first yields, and keeps serving meanwhile. Stepping down
+     * also rejects requests. Neither can be undone, so the flags are never cleared. */
     if (atomic_load(&consensus->stepping_down)) {
         sr_core_step_down(consensus->core);
     }
@@ -77,6 +96,7 @@ static void on_wake(void *arg)
         sr_core_yield(consensus->core);
     }
     sr_consensus_hashes_send(consensus);
+    /* This request is consumed, or every later wakeup would repeat the transfer. */
     uint64_t member = atomic_exchange(&consensus->move_leader_to, 0);
     if (member != 0) {
         sr_core_move_leader(consensus->core, member);
@@ -84,6 +104,8 @@ static void on_wake(void *arg)
     take_reads(consensus);
 }
 
+/* Snapshots are sent on other threads, which cannot call the core. Their progress is only reported,
+ * so it can wait for a tick. */
 static void take_snapshot_progress(struct sr_consensus *consensus)
 {
     pthread_mutex_lock(consensus->info_mutex);
@@ -96,16 +118,22 @@ static void take_snapshot_progress(struct sr_consensus *consensus)
     pthread_mutex_unlock(consensus->info_mutex);
 }
 
+/* The tick also makes an idle loop iterate, which bounds the delay of every input that sends no
+ * wakeup. It continues after a failure, when sr_core_tick does nothing. */
 static void on_tick(uv_timer_t *tick)
 {
     struct sr_consensus *consensus = tick->data;
+    /* Show the node's watchdog that this loop is not stuck. */
     sr_loop_heartbeat();
+    /* The flush thread sends no wakeup when it finds the disk full, so that is polled. */
     sr_core_state_full(consensus->core, sr_applier_is_disk_full(consensus->applier));
     take_snapshot_progress(consensus);
     sr_consensus_truncate_tick(consensus);
     sr_core_tick(consensus->core);
 }
 
+/* Copies the core's status for other threads. The time lets them notice a loop that is blocked on
+ * the disk, and whose status is therefore out of date. */
 static void publish_info(struct sr_consensus *consensus)
 {
     struct sr_consensus_info info;
@@ -117,6 +145,7 @@ static void publish_info(struct sr_consensus *consensus)
     atomic_store(&consensus->info_at_ms, sr_clock_monotonic_ms());
     consensus->progress_count =
         sr_core_progress(consensus->core, consensus->progress, &consensus->progress_at_ms);
+    /* Only a shutdown waits on this, for the transfer of leadership. */
     if (changed) {
         pthread_cond_broadcast(&consensus->info_changed);
     }
@@ -130,6 +159,7 @@ static void close_handle(uv_handle_t *handle)
     }
 }
 
+/* uv_run would not return by itself, because the wakeup handle stays open. */
 static void stop_loop(void *arg)
 {
     struct sr_consensus *consensus = arg;
@@ -144,6 +174,8 @@ static void close_handles(struct sr_consensus *consensus)
     close_handle((uv_handle_t *)&consensus->group_commit);
     close_handle((uv_handle_t *)&consensus->batch);
     close_handle((uv_handle_t *)&consensus->prepare);
+    /* Clear the pointer first, so that no callback sends on links that are closing. It is already
+     * NULL if the start failed before the links were opened. */
     consensus->peers = NULL;
     if (peers == NULL) {
         stop_loop(consensus);
@@ -152,13 +184,15 @@ static void close_handles(struct sr_consensus *consensus)
     }
 }
 
+/* The timer only ends the loop's sleep. on_prepare does the work. */
 static void on_wakeup(uv_timer_t *timer)
 {
     (void)timer;
 }
 
-/* During a group commit, lets the loop sleep until all expected commands arrive or time runs
- * out. */
+/* During a group commit, lets the loop sleep until all expected commands arrive or time runs out. A
+ * group commit delays commands so that they share an entry. A wakeup for each one would cost
+ * processor time, and achieve nothing. */
 static void await_proposals(struct sr_consensus *consensus)
 {
     size_t missing = sr_core_group_missing(consensus->core);
@@ -171,7 +205,9 @@ static void await_proposals(struct sr_consensus *consensus)
     }
 }
 
-/* No write waits for a standby, so its messages are batched (decision 0118). */
+/* No write waits for a standby (a learner in another region), so its messages are batched. Sending
+ * each at once raises the latency of the voters' writes. The timer is not stopped when no batch
+ * remains, since it causes at most one needless iteration. */
 static void flush_links(struct sr_consensus *consensus)
 {
     unsigned ms = sr_peers_flush_due(consensus->peers, uv_now(&consensus->loop));
@@ -184,16 +220,22 @@ static void on_prepare(uv_prepare_t *prepare)
 {
     struct sr_consensus *consensus = prepare->data;
     if (atomic_load(&consensus->stopping)) {
+        /* This delivers the deferred wakeups, for which there will be no further iteration. */
         sr_mailbox_defer_wakeups(false);
         close_handles(consensus);
         return;
     }
     if (atomic_load(&consensus->failed)) {
+        /* Send nothing more, but let other threads receive what was already posted. */
         sr_mailbox_flush_wakeups();
         return;
     }
+    /* These two are polled here instead of in on_wake, because neither always wakes the loop. */
     take_applied(consensus);
     take_proposals(consensus);
+    /* A leader must not serve until it has checked that no other cluster has taken over. That is
+     * evaluated before each step, because a pause of the process calls for a new check. A node that
+     * has followed a serving leader can usually rely on that leader's check. */
     if (consensus->options.may_serve != NULL) {
         bool has_seen_service = sr_core_has_seen_service(consensus->core);
         sr_core_suspend(consensus->core,
@@ -203,7 +245,9 @@ static void on_prepare(uv_prepare_t *prepare)
     await_proposals(consensus);
     flush_links(consensus);
     publish_info(consensus);
-    sr_mailbox_flush_wakeups(); /* last, because the path to the followers' disks is longer */
+    /* Wake the local log writer after the frames are sent, because the path to the followers' disks
+     * is longer. */
+    sr_mailbox_flush_wakeups();
 }
 
 void sr_consensus_wake(void *arg)
@@ -216,7 +260,12 @@ void sr_consensus_applied(void *arg)
 {
     struct sr_consensus *consensus = arg;
     uint64_t epoch = sr_store_membership_epoch(consensus->options.store);
+    /* Without a wakeup, the published status could show an index below that of an acknowledged
+     * write. sr_consensus_info corrects it with this value. */
     atomic_store(&consensus->applied, sr_store_applied_index(consensus->options.store));
+    /* Results of writes go directly to the client loops, so most entries need no wakeup. The
+     * exceptions are reads that wait for an index, proposals that wait for the backlog to shrink,
+     * and a new membership. */
     if (atomic_load(&consensus->reads_waiting) > 0 || atomic_load(&consensus->is_backed_up) ||
         epoch != consensus->applied_epoch) {
         sr_consensus_wake(consensus);
@@ -248,6 +297,7 @@ static void *run_loop(void *arg)
     sr_loop_heartbeat();
     sr_mailbox_defer_wakeups(true);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
+    /* The watchdog must not mistake a loop that has ended for one that is stuck. */
     sr_loop_heartbeat_stop();
     return NULL;
 }
@@ -275,6 +325,7 @@ void sr_consensus_loop_close(struct sr_consensus *consensus)
         uv_run(&consensus->loop, UV_RUN_DEFAULT);
     }
     sr_wake_close(&consensus->wake);
+    /* libuv completes the closing of handles only while the loop runs. */
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
     sr_check(uv_loop_close(&consensus->loop) == 0);
 }

@@ -2,6 +2,10 @@
  *
  * Proposes for one caller at a time, which holds the mutex and waits on the mailbox for the
  * results. Results of earlier commands that timed out are dropped.
+ *
+ * This gives background threads a blocking call, although consensus delivers results
+ * asynchronously. Each command carries the proposer's *origin*, the random ID of its mailbox, and a
+ * rising sequence number. Two concurrent callers would take each other's results, hence the mutex.
  */
 #include "node/consensus/proposer.h"
 
@@ -15,13 +19,16 @@ struct sr_proposer {
     struct sr_mailbox mailbox;
     uint64_t origin;
     uint64_t sequence;
-    _Atomic(struct sr_consensus *) consensus; /* NULL: not started, or stopped */
+    /* NULL before the start and after the stop. It is atomic, so that sr_proposer_stop can
+     * interrupt a caller that holds the mutex. */
+    _Atomic(struct sr_consensus *) consensus;
 };
 
 struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
 {
     struct sr_proposer *proposer = sr_zalloc(sizeof(*proposer));
     pthread_mutex_init(&proposer->mutex, NULL);
+    /* There is no event loop to wake, because the caller blocks on the mailbox itself. */
     sr_mailbox_init(&proposer->mailbox, NULL, NULL);
     proposer->origin = sr_origins_add(origins, &proposer->mailbox);
     return proposer;
@@ -41,6 +48,7 @@ void sr_proposer_free(struct sr_proposer *proposer)
     if (proposer == NULL) {
         return;
     }
+    /* Results may have arrived after their caller timed out. */
     free_results(sr_mailbox_take(&proposer->mailbox));
     sr_mailbox_close(&proposer->mailbox);
     pthread_mutex_destroy(&proposer->mutex);
@@ -57,7 +65,9 @@ void sr_proposer_stop(struct sr_proposer *proposer)
 {
     atomic_store(&proposer->consensus, NULL);
     sr_mailbox_wake(&proposer->mailbox);
-    pthread_mutex_lock(&proposer->mutex); /* wait for the current caller to return */
+    /* Wait for the current caller to return. It may still be using consensus, which is freed
+     * next. */
+    pthread_mutex_lock(&proposer->mutex);
     pthread_mutex_unlock(&proposer->mutex);
 }
 
@@ -67,9 +77,12 @@ static struct sr_proposal *make_proposal(const struct sr_proposer *proposer,
 {
     command->origin = proposer->origin;
     command->sequence = proposer->sequence;
+    /* No client has made this call, so the caller names the author for the audit log. */
     command->actor = sr_unconst(actor);
+    /* Apply must be deterministic, and cannot read a clock, so the command carries the time. */
     command->wall_ms = sr_clock_wall_ms();
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    /* Consensus needs these to report a failure without unpacking the command. */
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;
     if (sr_command_pack(command, &proposal->command) == SR_API_NONE) {
@@ -86,12 +99,15 @@ struct awaited {
     enum sr_api_error error;
 };
 
-/* Takes the results that have arrived, and drops those of earlier callers. True: all have. */
+/* Takes the results that have arrived, and drops those of earlier callers, which would otherwise be
+ * mistaken for this caller's. Returns true once no result is missing. */
 static bool take_results(struct sr_proposer *proposer, struct awaited *awaited)
 {
     struct sr_msg *list = sr_mailbox_take(&proposer->mailbox);
     for (struct sr_msg *msg = list; msg != NULL; msg = msg->next) {
         const struct sr_result *result = sr_container(msg, struct sr_result, msg);
+        /* Counting is enough, because each command gets one result, in any order. The first error
+         * is kept, so that a later success cannot hide it. */
         if (result->sequence >= awaited->first && awaited->count > 0) {
             awaited->error = awaited->error != SR_API_NONE ? awaited->error : result->error;
             awaited->count--;
@@ -105,6 +121,8 @@ static enum sr_api_error await_results(struct sr_proposer *proposer, struct awai
                                        unsigned timeout_ms)
 {
     uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
+    /* Results are taken first, so that a known outcome wins over a stop or a timeout. After either
+     * of those, the commands may still be applied. */
     while (!take_results(proposer, awaited)) {
         uint64_t now_ms = sr_clock_monotonic_ms();
         if (atomic_load(&proposer->consensus) == NULL) {
@@ -131,6 +149,8 @@ static enum sr_api_error submit(struct sr_proposer *proposer, Strongroom__Comman
         return SR_API_REQUEST_TOO_LARGE;
     }
     if (!sr_consensus_propose(consensus, proposal)) {
+        /* Consensus has no space for the proposal, and has not taken ownership of it. No result
+         * will follow, so it must not be awaited. */
         sr_proposal_free(proposal);
         return SR_API_TOO_MANY_REQUESTS;
     }
@@ -143,10 +163,14 @@ enum sr_api_error sr_proposer_propose_all(struct sr_proposer *proposer,
 {
     pthread_mutex_lock(&proposer->mutex);
     struct awaited awaited = {.first = proposer->sequence + 1};
+    /* Submit all commands before waiting, so that they can share a log entry. Those after one that
+     * cannot be submitted are not proposed. */
     for (size_t i = 0; i < count && awaited.error == SR_API_NONE; i++) {
         awaited.error = submit(proposer, commands[i], actor);
         awaited.count += awaited.error == SR_API_NONE;
     }
+    /* Even after an error, the commands that were submitted before it are awaited, because they can
+     * still take effect. */
     enum sr_api_error error = await_results(proposer, &awaited, timeout_ms);
     pthread_mutex_unlock(&proposer->mutex);
     return error;
@@ -158,6 +182,7 @@ enum sr_api_error sr_proposer_propose(struct sr_proposer *proposer, Strongroom__
     return sr_proposer_propose_all(proposer, &command, 1, actor, timeout_ms);
 }
 
+/* The audit log is replicated, so even an event on a single node must be proposed as a command. */
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
                                     const char *detail, const char *actor, unsigned timeout_ms)
 {

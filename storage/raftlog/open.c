@@ -11,6 +11,12 @@
  * This process then starts its own segment with a new salt: N + 1, or N again if N has no frame.
  * The new header records where N ends, so anything that an unsynced write left beyond that point is
  * never read.
+ *
+ * A *segment* is a file of the log, and a *frame* is one synced write in it. The salt determines
+ * the segment's key. Continuing with the old key could repeat the nonce of a write that a crash
+ * interrupted. Verification comes first so that a corrupt log stays as it was found. It is never
+ * repaired, because a node that silently loses entries or its vote can make the cluster lose
+ * acknowledged writes.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -25,14 +31,17 @@
 #include "proto/file_names.h"
 #include "storage/raftlog/internal.h"
 
+/* Space is allocated and freed in entire segments, while each new one costs several syncs. The size
+ * is not part of the format, because each header records its own. */
 #define SEGMENT_BYTES_DEFAULT ((size_t)16 * 1024 * 1024)
-#define SEGMENT_BYTES_MIN     ((size_t)4096)
-/* Size of the small segment that lets the log open on a full disk. */
+/* A segment must hold its header and a frame, which take at least a sector each. */
+#define SEGMENT_BYTES_MIN ((size_t)4096)
+/* Size of the small segment that lets the log open on a full disk. A node that could not start
+ * could never be made to free space. */
 #define SEGMENT_BYTES_SPARE ((size_t)128 * 1024)
-/* A segment with less unused space than this is not trimmed. */
+/* trim leaves an unused tail below this size, because it would free little. */
 #define WASTE_BYTES_MAX ((uint64_t)64 * 1024)
 
-/* The results of verification. */
 struct found {
     bool vote;
     struct sr_raftlog_scan newest;
@@ -43,7 +52,6 @@ struct found {
 
 /* ---- Listing the directory ---- */
 
-/* The directory's contents. */
 struct listing {
     uint64_t *numbers; /* of segments, ascending */
     size_t count;
@@ -52,6 +60,9 @@ struct listing {
     bool temporary;
 };
 
+/* Accepts only the exact name of a segment. strtoull alone would also accept other files, such as a
+ * copy with a suffix, which would then count as segments. Numbers start at 1, because 0 means
+ * "none" in the vote file. */
 static bool parse_name(const char *name, uint64_t *ret)
 {
     char again[SR_RAFTLOG_NAME_BYTES];
@@ -95,6 +106,8 @@ static int list_directory(struct sr_raftlog *log, struct listing *ret, struct sr
     for (const char *name; (name = sr_dir_next(&dir)) != NULL;) {
         add_name(ret, name);
     }
+    /* Recovery does not depend on this order. It only makes errors and deletions independent of the
+     * order of the directory. */
     if (ret->count > 0) {
         qsort(ret->numbers, ret->count, sizeof(*ret->numbers), compare_numbers);
     }
@@ -104,7 +117,9 @@ static int list_directory(struct sr_raftlog *log, struct listing *ret, struct sr
 /* ---- Verification ---- */
 
 /* Whether verification of old segment @number can be deferred. That of the oldest cannot: only its
- * frames show where the log starts. */
+ * frames show where the log starts. Reading all old segments would delay the start. One is verified
+ * later, by the background scrub or when a lagging follower or the replay of unapplied entries
+ * needs it. */
 static bool can_defer(const struct sr_raftlog *log, uint64_t number)
 {
     return log->check_bytes_max != 0 && number != log->vote.oldest &&
@@ -116,6 +131,8 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
 {
     struct sr_raftlog_scan scan = {0};
 
+    /* Only the newest segment has no successor that records its end. The end 0 makes the scan find
+     * it, and drop a last frame that a crash left incomplete. */
     if (number == log->vote.newest) {
         SR_TRY_PREFIX(sr_raftlog_scan_segment(log, &log->index, number, 0, &scan, err), err,
                       "segment %llu", (unsigned long long)number);
@@ -124,6 +141,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
     } else {
         SR_TRY(sr_raftlog_old_scan(log, &log->index, number, &scan, err));
     }
+    /* Segments are checked in ascending order, so the newest is assigned last. */
     found->newest = scan;
     found->dropped += scan.dropped;
     found->segment_bytes += scan.size;
@@ -133,7 +151,9 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
     return SR_OK;
 }
 
-/* Checks segments that are newer than those listed in the vote file. */
+/* Checks segments that are newer than those listed in the vote file. A frame is written only after
+ * its segment is listed, so a frame in such a segment shows an outdated vote file. Deleting that
+ * segment would lose entries. */
 static int check_unknown_segments(struct sr_raftlog *log, const struct listing *listing,
                                   struct sr_err *err)
 {
@@ -155,6 +175,8 @@ static int check_all(struct sr_raftlog *log, const struct listing *listing, stru
 {
     const struct sr_raftlog_vote *vote = &log->vote;
     SR_TRY(sr_raftlog_vote_load(log, &found->vote, err));
+    /* The vote file is created first. If other files exist without it, this is not a new log, and
+     * treating it as one could let the node vote twice in a term. */
     if (vote->newest == 0 && listing->metadata) {
         return sr_err_set(err, SR_CORRUPT, "the vote file is missing, but there is a manifest");
     }
@@ -162,9 +184,11 @@ static int check_all(struct sr_raftlog *log, const struct listing *listing, stru
         return sr_err_set(err, SR_CORRUPT, "the vote file is missing, but there are segments");
     }
     SR_TRY(check_unknown_segments(log, listing, err));
+    /* In a new log, oldest is 0. */
     for (uint64_t number = vote->oldest; number != 0 && number <= vote->newest; number++) {
         SR_TRY(check_segment(log, number, found, err));
     }
+    /* A term is stored before any of its entries, so the vote file is outdated. */
     if (found->term_max > vote->term) {
         return sr_err_set(err, SR_CORRUPT,
                           "found an entry of term %llu, but the vote file has term %llu",
@@ -175,9 +199,12 @@ static int check_all(struct sr_raftlog *log, const struct listing *listing, stru
 
 /* ---- Starting to write ---- */
 
+/* The deletions need no sync: if a crash undoes them, the next open repeats them. */
 static int delete_unknown_segments(struct sr_raftlog *log, const struct listing *listing,
                                    struct sr_err *err)
 {
+    /* This is the snapshot metadata of a write that did not reach its rename, and so never took
+     * effect. */
     if (listing->temporary) {
         SR_TRY(sr_raftlog_unlink(log, "manifest.tmp", err));
     }
@@ -192,7 +219,10 @@ static int delete_unknown_segments(struct sr_raftlog *log, const struct listing 
     return SR_OK;
 }
 
-/* Reuses the newest segment, which has no frame, and removes it from the index. */
+/* Reuses the newest segment, which has no frame, so that restarts of an idle node do not add files.
+ * It is removed from the index here, and sr_raftlog_segment_start adds it again with a new header.
+ * Overwriting the header is safe, because it is one sector, which is written atomically, and no
+ * frame needs its old salt. */
 static int reuse_segment(struct sr_raftlog *log, const struct found *found, int *ret_fd,
                          struct sr_err *err)
 {
@@ -206,6 +236,7 @@ static int reuse_segment(struct sr_raftlog *log, const struct found *found, int 
     sr_check(last->number == log->vote.newest && last->ref_count == 0);
     sr_free(last->refs);
     log->index.count--;
+    /* The new header must link to the same predecessor as the one that it replaces. */
     log->writer.end = found->newest.header.prev_end;
     memcpy(log->writer.tag, found->newest.header.prev_tag, sizeof(log->writer.tag));
     sr_raftlog_make_direct(log, fd);
@@ -225,8 +256,9 @@ static int create_segment(struct sr_raftlog *log, uint64_t number, uint64_t *ret
     return status;
 }
 
-/* Frees the unused tail of the previous segment. Only the file size changes, and nothing depends on
- * it, so there is no sync and errors are ignored. */
+/* Frees the unused tail of the previous segment, because each restart would otherwise waste up to
+ * an entire segment. The next open reads only up to the end that the successor's header records,
+ * and accepts either size. So there is no sync, and errors are ignored. */
 static void trim(struct sr_raftlog *log, uint64_t number, const struct sr_raftlog_scan *scan)
 {
     char name[SR_RAFTLOG_NAME_BYTES];
@@ -240,6 +272,8 @@ static void trim(struct sr_raftlog *log, uint64_t number, const struct sr_raftlo
     }
     if (ftruncate(fd, (off_t)scan->end) == 0) {
         atomic_fetch_sub(&log->disk_bytes, scan->size - scan->end);
+        /* The new segment is last in the index. With the old size, sr_raftlog_verify would report
+         * this one as truncated. */
         log->index.segments[log->index.count - 2].size = scan->end;
     }
     close(fd);
@@ -251,20 +285,25 @@ static int start_log(struct sr_raftlog *log, const struct listing *listing,
     uint64_t newest = log->vote.newest;
     uint64_t number = newest + 1;
     uint64_t size = found->newest.size;
+    /* A segment with the remains of an interrupted write cannot be reused. Recovery relies on
+     * finding only zeros after the last frame. */
     bool unused =
         newest != 0 && found->newest.end == SR_RAFTLOG_SECTOR && found->newest.dropped == 0;
     int fd = -1;
 
     SR_TRY(delete_unknown_segments(log, listing, err));
+    /* The log is new, or a crash interrupted the creation of its vote file. */
     if (log->vote_fd < 0) {
         SR_TRY(sr_raftlog_vote_create(log, err));
     }
+    /* Votes get a new key too, before starting the segment writes the vote file. */
     SR_TRY(sr_raftlog_vote_start(log, err));
     atomic_fetch_add(&log->disk_bytes, found->segment_bytes);
     if (unused) {
         number = newest;
         SR_TRY(reuse_segment(log, found, &fd, err));
     } else {
+        /* The new header takes its link to the predecessor from the writer. */
         log->writer.end = found->newest.end;
         memcpy(log->writer.tag, found->newest.tag, sizeof(log->writer.tag));
         SR_TRY(create_segment(log, number, &size, &fd, err));
@@ -277,6 +316,7 @@ static int start_log(struct sr_raftlog *log, const struct listing *listing,
         close(fd);
         return status;
     }
+    /* Trim only now. For as long as a segment is the newest, open requires its full size. */
     if (newest != 0 && !unused) {
         trim(log, newest, &found->newest);
     }
@@ -294,11 +334,13 @@ static struct sr_raftlog *new_log(const struct sr_raftlog_options *options)
     log->identity.keyring = options->keyring;
     log->identity.cluster_id = options->cluster_id;
     log->identity.member_id = options->member_id;
+    /* Tests replace the disk operations to inject errors and crashes, and may omit the last two. */
     log->disk = options->disk != NULL ? *options->disk : sr_raftlog_disk_real;
     log->disk.rename = log->disk.rename != NULL ? log->disk.rename : sr_raftlog_disk_real.rename;
     log->disk.unlink = log->disk.unlink != NULL ? log->disk.unlink : sr_raftlog_disk_real.unlink;
     log->dir = sr_strdup(options->dir);
     log->check_bytes_max = options->check_bytes_max;
+    /* sr_raftlog_close also runs after a failed open, and must not close descriptor 0. */
     log->dir_fd = -1;
     log->vote_fd = -1;
     log->writer.fd = -1;
@@ -306,7 +348,10 @@ static struct sr_raftlog *new_log(const struct sr_raftlog_options *options)
     if (segment_bytes < SEGMENT_BYTES_MIN) {
         segment_bytes = SEGMENT_BYTES_MIN;
     }
+    /* The fallback for a rejected direct write is in the real write function, which a test's disk
+     * need not use. */
     log->is_direct = !options->is_buffered && options->disk == NULL;
+    /* Direct I/O needs aligned sizes, also for the last write that fills a segment with zeros. */
     log->segment_bytes = (segment_bytes + 4095) / 4096 * 4096;
     pthread_mutex_t *mutexes[] = {&log->index_mutex, &log->vote_mutex, &log->prepare_mutex,
                                   &log->release_mutex, &log->metadata_mutex};
@@ -323,6 +368,9 @@ static int open_directory(struct sr_raftlog *log, bool is_read_only, struct sr_e
     if (log->dir_fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open");
     }
+    /* A second writer would delete and overwrite this one's segments. The lock ends with the
+     * process, so a crash leaves none behind. A read-only open, which checks a stopped node,
+     * changes nothing. It takes no lock, which would make a concurrent start of that node fail. */
     if (!is_read_only && flock(log->dir_fd, LOCK_EX | LOCK_NB) != 0) {
         return errno == EWOULDBLOCK ? sr_err_set(err, SR_REJECTED, "in use by another process")
                                     : sr_err_errno(err, SR_IO, errno, "lock");
@@ -352,8 +400,11 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
     int status = load_log(options, &listing, &found, log, err);
     sr_free(listing.numbers);
     SR_TRY_PREFIX(status, err, "raft log %s", log->dir);
+    /* A log without a snapshot has no manifest. sr_raftlog_verify needs this to distinguish that
+     * from a manifest that is deleted later. */
     atomic_store(&log->has_metadata, listing.metadata);
     log->pending.base = log->index.last_index;
+    /* Loading the vote file has synced it, so entries of its term may be written at once. */
     atomic_store(&log->durable_term, log->vote.term);
     *ret_state = (struct sr_raftlog_state){
         .term = log->vote.term,
@@ -388,6 +439,7 @@ void sr_raftlog_close(struct sr_raftlog *log)
     sr_free(log->pending.starts);
     close_fd(log->writer.fd);
     close_fd(log->vote_fd);
+    /* Once the prepared segment has been taken, prepared_fd is stale. */
     close_fd(log->prepared_number != 0 ? log->prepared_fd : -1);
     close_fd(log->dir_fd);
     pthread_mutex_t *mutexes[] = {&log->index_mutex, &log->vote_mutex, &log->prepare_mutex,

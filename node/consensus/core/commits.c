@@ -15,14 +15,21 @@
  */
 #include "node/consensus/core/internal.h"
 
-#define DUPLICATE_WINDOW_MS 4 /* shorter than any tick */
+/* This is below the shortest tick that can be configured, 5 ms, so that the leader still gets a
+ * response in each tick. It needs those to know that the follower is alive. */
+#define DUPLICATE_WINDOW_MS 4
 
+/* The highest awaited index suffices: until @peer knows of its commit, every advance of the commit
+ * index is sent, which covers the clients that wait for lower ones. */
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index)
 {
     peer->awaited = index > peer->awaited ? index : peer->awaited;
 }
 
-/* The commit index that @peer reaches when it receives @commit. */
+/* Estimates the commit index that @peer reaches when it receives @commit. Its hint is the last
+ * index in its latest response. Before the first response, nothing is known to match. After a
+ * rejection, the logs may differ at the hint. That is safe, because the follower checks the
+ * previous index and term of a notification, as of any AppendEntries. */
 static uint64_t follower_commit(const struct sr_core_peer *peer, uint64_t commit)
 {
     uint64_t last = peer->hinted ? peer->hint : 0;
@@ -32,10 +39,14 @@ static uint64_t follower_commit(const struct sr_core_peer *peer, uint64_t commit
 bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
                                  const struct raft_append_entries *append)
 {
+    /* Empty messages within a tick are the heartbeats, which prevent elections. The first message
+     * of a term is sent too, so that the follower learns of the new leader without waiting for a
+     * tick. */
     if (append->n_entries == 0 && !core->ticking && peer->notified_term == append->term) {
         return false;
     }
     peer->notified_term = append->term;
+    /* This message carries the commit index, so send_commit need not send it again. */
     peer->notified_commit = follower_commit(peer, append->leader_commit);
     return true;
 }
@@ -43,9 +54,13 @@ bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer
 bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
                                     const struct raft_append_entries_result *result)
 {
+    /* The leader needs each rejection to find where the logs match. */
     if (result->rejected != 0) {
         return true;
     }
+    /* was_commit_only means that the leader's message had no entries, and only advanced the commit
+     * index. Repeating the last acknowledgment would show the leader nothing, and add a message to
+     * each commit. */
     if (peer->was_commit_only && result->term == peer->accepted_term &&
         result->last_log_index == peer->accepted_index &&
         core->now_ms - peer->accepted_ms < DUPLICATE_WINDOW_MS) {
@@ -61,7 +76,11 @@ static void send_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_
 {
     uint64_t index = follower_commit(peer, commit);
     uint64_t term = sr_core_term_of(core, index);
+    /* If later entries exist and no client is waiting, later messages carry the commit index. An
+     * extra message for each entry would only add load. */
     bool is_needed = peer->awaited > peer->notified_commit || index == raft_last_index(&core->raft);
+    /* Term 0 means that the entry is no longer in memory, so no valid message can start after
+     * it. */
     if (!peer->up || !is_needed || index <= peer->notified_commit || term == 0) {
         return;
     }
@@ -70,6 +89,8 @@ static void send_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_
                                          .prev_log_term = term,
                                          .leader_commit = commit};
     sr_core_encode_append(core, peer, &notice);
+    /* A lost notification is not repeated, because the next heartbeat carries the commit index
+     * too. */
     peer->notified_commit = index;
 }
 

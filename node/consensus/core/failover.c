@@ -3,6 +3,9 @@
  * Starts an election without waiting for the election timeout when the leader's process has exited
  * (decision 0099).
  *
+ * A *pre-vote* polls the voters without changing any term (Raft thesis, section 9.6). The trigger
+ * is a closed port, not a closed link, because a firewall can close the link to a healthy leader.
+ *
  * A follower that cannot connect to its leader's port clears its leader, and so grants pre-votes.
  * It also starts a pre-vote at once. Members that still have a leader reject it, so a minority that
  * loses the leader changes no term.
@@ -22,9 +25,12 @@
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
 
-/* A retry follows after one to two times this fraction of the election timeout. */
+/* A retry follows after one to two times this fraction of the election timeout. Several attempts
+ * thus fit into the one election timeout for which the ranking lasts. */
 #define RETRY_DIVISOR 8
 
+/* The ranking ends after one election timeout, because the best candidate may be unable to reach a
+ * quorum. Ordinary elections then take over. */
 static bool is_active(const struct sr_core *core)
 {
     const struct raft *raft = &core->raft;
@@ -33,11 +39,14 @@ static bool is_active(const struct sr_core *core)
     return core->now_ms < core->failover.until_ms && !has_leader;
 }
 
+/* A voter may not campaign while its disk may have lost votes or entries (rollback.c). */
 static bool can_campaign(const struct sr_core *core)
 {
     return sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
 }
 
+/* The delay is random, so that candidates that collided do not collide again (Raft thesis, section
+ * 3.4). */
 static void draw_retry(struct sr_core *core)
 {
     unsigned least_ms = core->options.election_timeout_ms / RETRY_DIVISOR;
@@ -47,9 +56,14 @@ static void draw_retry(struct sr_core *core)
 void sr_core_failover_start(struct sr_core *core, uint64_t member)
 {
     const struct raft *raft = &core->raft;
+    /* Closed ports are reported for every member, and repeatedly. Only that of the current leader
+     * calls for an election, and a repeated report must not extend the ranking. */
     if (raft->state != RAFT_FOLLOWER || raft->follower_state.current_leader.id != member) {
         return;
     }
+    /* libraft rejects pre-votes for as long as it has a leader. So even a node that cannot campaign
+     * clears it. If the leader is alive after all, its next heartbeat restores it, and ends the
+     * failover. */
     sr_core_election_clear_leader(core);
     core->failover = (struct sr_core_failover){
         .until_ms = core->now_ms + core->options.election_timeout_ms, .is_due = true};
@@ -64,20 +78,29 @@ void sr_core_failover_step(struct sr_core *core)
     struct sr_core_failover *failover = &core->failover;
     const struct raft *raft = &core->raft;
     if (!is_active(core)) {
+        /* Otherwise the ranking would resume if this node lost its new leader before until_ms. */
         *failover = (struct sr_core_failover){0};
         return;
     }
-    /* libraft restarts its timer in each phase of an election, and when it grants a vote. */
+    /* libraft restarts its timer in each phase of an election, and when it grants a vote. Measuring
+     * from that timer keeps a retry from interrupting an election that makes progress. */
     bool is_due =
         failover->is_due || core->now_ms >= raft->election_timer_start + failover->retry_ms;
+    /* libraft does not campaign with unsynced entries. It would only restart its timer, and the
+     * attempt would be lost. */
     if (is_due && can_campaign(core) && raft->last_stored == raft_last_index(&core->raft)) {
         failover->is_due = false;
+        /* The better candidate, if any, has not won in time, so the grants of this attempt must
+         * count. */
         failover->has_yielded = false;
         draw_retry(core);
         sr_core_election_campaign(core);
     }
 }
 
+/* Whether this node is the better candidate. Logs are compared as for a vote (Raft thesis, section
+ * 3.6.1), so that the others can vote for the best. The ID breaks a tie in the same way on each
+ * node. */
 static bool outranks(struct sr_core *core, const struct raft_request_vote *request)
 {
     uint64_t index = raft_last_index(&core->raft);
@@ -95,6 +118,7 @@ bool sr_core_failover_admits_request(struct sr_core *core, const struct raft_req
 {
     struct sr_core_failover *failover = &core->failover;
     struct raft *raft = &core->raft;
+    /* A node that cannot campaign must not block a candidate, even if its own log is better. */
     if (!is_active(core) || !can_campaign(core)) {
         return true;
     }
@@ -103,20 +127,29 @@ bool sr_core_failover_admits_request(struct sr_core *core, const struct raft_req
         failover->is_due = false;
         raft->election_timer_start = core->now_ms;
     }
+    /* A pre-vote carries the term that the candidate would start. Only one for this node's next
+     * term competes with its own. */
     if (!request->pre_vote || request->term != raft_current_term(raft) + 1) {
         return true;
     }
     if (outranks(core, request)) {
+        /* Do not repeat the pre-vote after yielding to a third, still better candidate, or once the
+         * real election has begun. */
         bool is_in_pre_vote = raft->state == RAFT_CANDIDATE && raft->candidate_state.in_pre_vote;
         failover->is_due = failover->is_due || (is_in_pre_vote && !failover->has_yielded);
         return false;
     }
+    /* Yield, and give the better candidate one retry interval to win. */
     failover->is_due = false;
     failover->has_yielded = true;
     raft->election_timer_start = core->now_ms;
     return true;
 }
 
+/* A pre-vote that was sent cannot be withdrawn. A node abandons it by dropping the grants, which
+ * would otherwise start a competing election. Rejections pass, because they may carry a higher
+ * term. Real votes pass too, because their voters cannot vote for the better candidate in that
+ * term. */
 bool sr_core_failover_admits_result(const struct sr_core *core,
                                     const Strongroom__RequestVoteResult *result)
 {

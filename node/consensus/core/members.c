@@ -8,8 +8,14 @@
  *   learned        members of a newer membership that a peer sent
  *   peers          the union of these lists, without this node; messages are exchanged with them
  *
- * Peers are added and removed only between iterations, never while libraft runs. Tasks and batches
- * refer to a peer by ID, so the lookup fails if the peer has been removed.
+ * Peers are added and removed only outside libraft, because a removal moves peers to which its
+ * callers hold pointers. Tasks and batches refer to a peer by ID, so the lookup fails if the peer
+ * has been removed.
+ *
+ * The *membership* is the replicated list of members, which the leader makes the configuration
+ * follow. The core drops messages from any member that is not a peer. Each list can be the only one
+ * to name the current leader, so with less than their union, a lagging node could ignore its leader
+ * and never catch up.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,7 +33,9 @@ struct sr_core_peer *sr_core_peer(struct sr_core *core, uint64_t member)
     return NULL;
 }
 
-/* The network address is unsuitable: it can change, and members may spell it differently. */
+/* libraft needs a unique address for each server, and stores it in the log, where it must be the
+ * same on all members. The network address is unsuitable: it can change, and members may spell it
+ * differently. The 24 bytes fit the prefix, 20 digits, and the terminator. */
 void sr_core_address(uint64_t member, char ret_address[24])
 {
     snprintf(ret_address, 24, "m%" PRIu64, member);
@@ -35,6 +43,8 @@ void sr_core_address(uint64_t member, char ret_address[24])
 
 /* ---- the configuration ---- */
 
+/* Searches the latest configuration, because a configuration takes effect when it is appended, not
+ * when it is committed (Raft thesis, section 4.1). */
 const struct raft_server *sr_core_server(const struct sr_core *core, uint64_t member)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
@@ -46,6 +56,8 @@ const struct raft_server *sr_core_server(const struct sr_core *core, uint64_t me
     return NULL;
 }
 
+/* libraft has two roles without a vote. A "spare" is only the first step of adding a member, so
+ * both are reported as learners. */
 enum sr_role sr_core_role(const struct sr_core *core, uint64_t member)
 {
     const struct raft_server *server = sr_core_server(core, member);
@@ -89,9 +101,12 @@ static void make_peer(struct sr_core *core, uint64_t member)
     if (member == core->options.self || sr_core_peer(core, member) != NULL) {
         return;
     }
+    /* The array has space for the desired members, both configurations, and the learned members,
+     * even if they have no member in common. */
     sr_check(core->peer_count < SR_CORE_PEERS_MAX);
     struct sr_core_peer *peer = &core->peers[core->peer_count++];
     *peer = (struct sr_core_peer){.id = member};
+    /* The link may have come up before the peer existed, and that event is not repeated. */
     peer->up = core->env.is_up(core->env.arg, member);
     sr_core_address(member, peer->address);
 }
@@ -102,7 +117,9 @@ static void remove_peer(struct sr_core *core, struct sr_core_peer *peer)
     sr_core_catch_up_stop(peer);
     sr_core_lease_queries_close(&peer->leases_in_flight);
     sr_core_lease_queries_close(&peer->leases_waiting);
+    /* The last peer fills the gap, which invalidates pointers to both. */
     *peer = core->peers[--core->peer_count];
+    /* Replies from this member are dropped from now on, so nothing may keep waiting for one. */
     sr_core_unknown_outcome_link_lost(core, member);
     sr_core_reads_link_lost(core, member);
 }
@@ -139,6 +156,8 @@ static void make_peers(struct sr_core *core, const struct raft_configuration *co
 
 void sr_core_members_update(struct sr_core *core)
 {
+    /* Remove first, because the array has space only for the current lists. A removal moves another
+     * peer to position i, which must be examined too. */
     size_t i = 0;
     while (i < core->peer_count) {
         if (is_needed(core, core->peers[i].id)) {
@@ -157,6 +176,9 @@ void sr_core_members_update(struct sr_core *core)
     make_peers(core, &core->raft.configuration_committed);
 }
 
+/* Provides desired members until a membership is applied. A node with an empty log would otherwise
+ * have no peers. A standby is a learner in another region, and gets no vote, so that commits do not
+ * wait for that region. */
 void sr_core_members_init(struct sr_core *core, const struct sr_core_options *options)
 {
     sr_check(options->member_count <= SR_MEMBERS_MAX);
@@ -172,9 +194,17 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
     sr_check(count <= SR_MEMBERS_MAX);
     memcpy(core->members.desired, members, count * sizeof(*members));
     core->members.desired_count = count;
+    /* Learned members only bridge the time until a newer membership is applied. The caller sets
+     * those again that are still needed. */
     core->members.learned_count = 0;
+    /* The leader changes the configuration only from now on. The members in the options may be
+     * outdated. */
     core->members.has_membership = true;
+    /* sr_core_applied supplies the index at which this membership becomes durable. The leader waits
+     * for that before a change that leaves one or two voters, because it could not identify the
+     * other voter after a crash. */
     core->members.membership_pending = true;
+    /* The decisions to give up leadership, or to wait, were based on the previous membership. */
     core->retiring = false;
     core->members.retry_ms = 0;
     sr_core_members_update(core);
@@ -188,7 +218,8 @@ void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t c
     sr_core_members_update(core);
 }
 
-/* Every change of libraft's configuration changes one of its two indexes. */
+/* libraft has no callback for a new configuration, so each iteration of the loop looks for a change
+ * of its two indexes or its size. The lists are compared only then. */
 void sr_core_members_step(struct sr_core *core)
 {
     struct sr_core_members *members = &core->members;
@@ -205,11 +236,17 @@ void sr_core_members_step(struct sr_core *core)
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->went_down) {
             peer->went_down = false;
+            /* Entries in flight may be lost, so they must not be suppressed as duplicates. */
             peer->sent_last = 0;
             peer->hinted = false; /* it may reconnect with a different log */
+            /* A member that contradicted this log may return rebuilt, so it is no longer ignored.
+             * Its earlier reports no longer count either. */
             peer->has_conflict = false;
             peer->reported_term = 0;
             peer->rollback.voter_count = 0;
+            /* Replies may be lost too. A catch-up from the disk restarts at the position that the
+             * peer reports next, the outcome of forwarded writes is looked up in the log, and reads
+             * are sent again. */
             sr_core_catch_up_stop(peer);
             sr_core_unknown_outcome_link_lost(core, peer->id);
             sr_core_reads_link_lost(core, peer->id);
@@ -222,8 +259,12 @@ void sr_core_link(struct sr_core *core, uint64_t member, bool up)
 {
     struct sr_core_peer *peer = sr_core_peer(core, member);
     if (peer != NULL) {
+        /* The flag stays set if the link returns before the next step, because frames may still be
+         * lost. */
         peer->went_down = peer->went_down || (peer->up && !up);
         peer->up = up;
+        /* Send the report of the rollback check at once. A peer that has restarted cannot vote
+         * without it. */
         peer->rollback.report_ms = 0;
     }
 }

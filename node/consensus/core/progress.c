@@ -6,21 +6,35 @@
  *
  * A member's lag is the age of the oldest committed entry that it lacks. Every node records commit
  * times and the reported lags, so that a new leader can continue the lag of a member that is down.
+ *
+ * Nodes also use the report to decide whether a member can stop without costing the quorum. Raft
+ * itself does not depend on it, and a lost report is replaced by the next.
  */
 #include "node/consensus/core/internal.h"
 #include "node/peer/frame.h"
 
-#define PERIOD_MS    1000
-#define PAUSE_MS_MIN 50 /* between two reports */
+/* Readers treat a report as stale after SR_PROGRESS_AGE_MS_MAX, so it is repeated even if nothing
+ * has changed. */
+#define PERIOD_MS 1000
+/* The least time between two reports, which bounds the traffic if a member's status keeps
+ * changing. */
+#define PAUSE_MS_MIN 50
 
 /* Updates and returns the lag of @peer, whose log matches up to @match; 0: it has not responded. */
 static uint64_t update_lag(struct sr_core *core, struct sr_core_peer *peer, uint64_t match)
 {
     struct sr_core_lag *lag = &peer->lag;
+    /* libraft's match index is too high for a member that has lost entries, so its last response
+     * counts instead. For a member that has not responded to this leader, the last report
+     * counts. */
     uint64_t index = peer->lost != 0 ? peer->hint : match != 0 ? match : lag->index;
     uint64_t lag_ms = sr_commit_times_age(&core->progress.commit_times, index + 1, core->now_ms);
     uint64_t continued_ms = lag->lag_ms + (core->now_ms - lag->at_ms);
-    /* This node may have learned of the commits of earlier terms long after they happened. */
+    /* This node may have learned of the commits of earlier terms long after they happened. Its own
+     * times would then make the lag drop although the member has received nothing. floor is the
+     * last index at this node's election. So the reported lag keeps growing while the index stands
+     * still, and below floor the larger value counts. A lag of 0 is never continued, because the
+     * member then lacks no committed entry. */
     if (lag_ms > 0 && lag->lag_ms > 0 &&
         (index == lag->index || (index < core->floor && continued_ms > lag_ms))) {
         lag_ms = continued_ms;
@@ -32,13 +46,16 @@ static uint64_t update_lag(struct sr_core *core, struct sr_core_peer *peer, uint
 static void add_member(struct sr_core *core, uint64_t member)
 {
     struct sr_core_progress *progress = &core->progress;
+    /* Most members are both in the configuration and among the desired members. */
     for (size_t i = 0; i < progress->count; i++) {
         if (progress->members[i].id == member) {
             return;
         }
     }
     if (progress->count == SR_MEMBERS_MAX) {
-        return; /* a full cluster, plus a member that is being removed */
+        /* The two lists can exceed the array while a member of a full cluster is replaced. The new
+         * member is then omitted until the old one has left the configuration. */
+        return;
     }
     struct sr_member_progress *one = &progress->members[progress->count++];
     struct sr_core_peer *peer = sr_core_peer(core, member);
@@ -46,6 +63,7 @@ static void add_member(struct sr_core *core, uint64_t member)
     *one = (struct sr_member_progress){.id = member, .role = sr_core_role(core, member)};
     one->up = sr_core_is_responsive(core, member);
     one->caught_up = sr_core_caught_up(core, member);
+    /* The leader has no peer for itself. A finding is its own record of lost entries. */
     one->rolled_back = peer == NULL ? core->rollback.finding.member != 0
                                     : peer->rollback.is_rolled_back || peer->lost != 0;
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
@@ -63,6 +81,7 @@ static void collect_members(struct sr_core *core)
     for (unsigned i = 0; i < conf->n; i++) {
         add_member(core, conf->servers[i].id);
     }
+    /* A member that was just added is not in libraft's configuration yet, but is listed too. */
     for (size_t i = 0; i < core->members.desired_count; i++) {
         add_member(core, core->members.desired[i].id);
     }
@@ -90,6 +109,9 @@ static void broadcast(struct sr_core *core)
         pointers[i] = &members[i];
     }
     message.term = raft_current_term(&core->raft);
+    /* A leader serves once it has checked that no other cluster has taken over. Followers remember
+     * that, so that one of them can usually serve without a check of its own when it becomes the
+     * leader. */
     message.is_serving = !core->is_suspended;
     message.n_members = core->progress.count;
     message.members = pointers;
@@ -97,13 +119,16 @@ static void broadcast(struct sr_core *core)
     sr_core_broadcast(core, &envelope);
 }
 
-/* A new leader delays its report, or it would list members as down that are about to respond. */
+/* A new leader delays its report, or it would list members as down that are about to respond. The
+ * delay is bounded, because a member that really lags must be reported too. */
 static bool awaits_responses(struct sr_core *core)
 {
     if (core->now_ms - core->progress.elected_ms >= core->options.election_timeout_ms) {
         return false;
     }
     for (size_t i = 0; i < core->peer_count; i++) {
+        /* An impaired member, such as one with a full disk, has responded but never counts as
+         * caught up, so waiting for it would only delay the report. */
         if (core->peers[i].up && !sr_core_caught_up(core, core->peers[i].id) &&
             !sr_core_is_impaired(core, core->peers[i].id)) {
             return true;
@@ -112,6 +137,9 @@ static bool awaits_responses(struct sr_core *core)
     return false;
 }
 
+/* Whether a report is due early. That includes a member that has caught up, or that has become
+ * impaired, as by a shutdown or a full disk. A member that merely falls behind waits for the
+ * periodic report. */
 static bool has_changed(struct sr_core *core)
 {
     for (size_t i = 0; i < core->progress.count; i++) {
@@ -129,7 +157,9 @@ static bool has_changed(struct sr_core *core)
 void sr_core_progress_step(struct sr_core *core)
 {
     uint64_t age_ms = core->now_ms - core->progress.reported_ms;
+    /* applies.seen is the highest commit index so far. libraft's own can decrease on a follower. */
     sr_commit_times_add(&core->progress.commit_times, core->applies.seen, core->now_ms);
+    /* core->state shows that the election has been processed, which resets the peers' status. */
     if (core->state == RAFT_LEADER && sr_core_is_leader(core) && age_ms >= PAUSE_MS_MIN &&
         (age_ms >= PERIOD_MS || has_changed(core)) && !awaits_responses(core)) {
         core->progress.reported_ms = core->now_ms;
@@ -142,6 +172,8 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
                                const Strongroom__Progress *message)
 {
     struct sr_core_progress *progress = &core->progress;
+    /* A deposed leader's report must not replace the current one. The count is a peer's input, and
+     * must fit the array. */
     if (message->term != raft_current_term(&core->raft) || core->leader != peer->id ||
         sr_core_is_leader(core) || message->n_members > SR_MEMBERS_MAX) {
         return;
@@ -150,6 +182,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
         const Strongroom__MemberProgress *one = message->members[i];
         progress->members[i] = (struct sr_member_progress){
             .id = one->id,
+            /* The value is a peer's input, and may be outside the enum. */
             .role = one->role <= SR_ROLE_VOTER ? (enum sr_role)one->role : SR_ROLE_NONE,
             .up = one->up,
             .caught_up = one->caught_up,
@@ -161,6 +194,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
         };
         struct sr_core_peer *other = sr_core_peer(core, one->id);
         if (other != NULL) {
+            /* A match index of 0 only means that the member has not responded to this leader. */
             uint64_t index = one->match_index != 0 ? one->match_index : other->lag.index;
             other->lag = (struct sr_core_lag){index, one->lag_ms, core->now_ms};
         }
@@ -171,6 +205,9 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
     progress->known = true;
 }
 
+/* Snapshots are sent outside the core, and the match index stands still meanwhile, so only these
+ * numbers show an operator that the member advances. The member may have been removed during the
+ * transfer. */
 void sr_core_snapshot_progress(struct sr_core *core, uint64_t member, uint64_t bytes,
                                uint64_t total)
 {
@@ -193,6 +230,8 @@ size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress ou
             out[i].role = sr_core_role(core, core->options.self);
         }
     }
+    /* The last report remains after the leader is lost, so the caller needs its time to recognize a
+     * stale one. */
     *ret_at_ms = progress->known ? progress->at_ms : 0;
     return progress->count;
 }

@@ -2,6 +2,10 @@
  *
  * Defines two reports: the replication progress that the leader broadcasts every second, and the
  * state hash that each member sends for a consistency check.
+ *
+ * Only the leader knows how far each member's log reaches. It shares that, so that any node can
+ * show the cluster's status, and decide whether a member can stop without costing the quorum. The
+ * structs hold no pointers, and are copied between threads.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_PROGRESS_H
 #define SR_NODE_CONSENSUS_CORE_PROGRESS_H
@@ -9,28 +13,49 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A progress report older than this is stale. The leader sends one every second. */
+/* A progress report older than this is stale. A node that loses its leader keeps the last report,
+ * so a reader must check the age, or it would count dead members as up. The limit spans ten
+ * reports, so a few lost ones or a short election do not exceed it. */
 #define SR_PROGRESS_AGE_MS_MAX 10000
 
-/* A member's role in libraft's configuration. Its desired role in the membership may differ. */
+/* A member's role in libraft's configuration. Its desired role in the membership may differ. For
+ * example, a new voter remains a learner until it has caught up. NONE: it is not in the
+ * configuration. */
 enum sr_role { SR_ROLE_NONE, SR_ROLE_LEARNER, SR_ROLE_VOTER };
 
 struct sr_member_progress {
     uint64_t id;
     enum sr_role role;
-    bool up;                 /* it responds to the leader */
-    bool caught_up;          /* it has nearly all of the log, and is not impaired (decision 0074) */
-    bool rolled_back;        /* its log has lost entries: it has no vote until it has caught up */
-    uint64_t match_index;    /* its log is known to match up to here */
-    uint64_t lag_ms;         /* the age of the oldest committed entry that it lacks; 0: none */
-    uint64_t snapshot_bytes; /* received so far of a snapshot */
+    /* It is the leader, or has a link to the leader and has responded within an election timeout. A
+     * link alone is not enough, because the process may hang. */
+    bool up;
+    /* It has nearly all of the log, and is not impaired, for example by a shutdown or a full disk.
+     * A member that is merely up may be unable to acknowledge a write (decision 0074). */
+    bool caught_up;
+    /* Its disk has lost entries that it had acknowledged, so match_index can be too high. It does
+     * not count as caught up until it has them again. */
+    bool rolled_back;
+    /* Its log is known to match up to here. A node that removes old entries early uses this to wait
+     * for members that would otherwise need a snapshot. It is 0 until the member has accepted a
+     * message of the current leader. */
+    uint64_t match_index;
+    /* The age of the oldest committed entry that it lacks; 0: none. Unlike an index, this shows the
+     * operator how many seconds of writes a failover to this member would lose. */
+    uint64_t lag_ms;
+    /* The bytes of a snapshot that it has received so far. match_index stands still during the
+     * transfer, so this is how an operator sees it advance. */
+    uint64_t snapshot_bytes;
     uint64_t snapshot_total; /* 0: no snapshot transfer in progress */
 };
 
-/* A member's state hash at a consistency check (storage/state/cluster/cluster.h). */
+/* A member's state hash at a consistency check (storage/state/cluster/cluster.h). The check is a
+ * log entry, so all members compute the hash at the same @index. Hashes are comparable only at
+ * equal indexes, where a difference shows that a replica has diverged. */
 struct sr_hash_report {
     uint64_t member;
     uint64_t index;
+    /* The store's revision at that index. It is compared too, because replicas that number the same
+     * changes differently have also diverged. */
     int64_t revision;
     uint8_t hash[32];
 };

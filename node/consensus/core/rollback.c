@@ -12,6 +12,17 @@
  * The timeout ends the wait of rule 1, and then that of rule 3. If a peer recorded more for this
  * member than it now has, the rollback is certain. That peer's log position is then stored as a
  * *finding*, a floor that survives timeouts and restarts.
+ *
+ * Raft assumes that a disk keeps what it has synced (Raft thesis, section 3.8). A restored disk
+ * snapshot breaks that: the member could vote twice in a term, or elect a leader that lacks an
+ * acknowledged write. A quorum of reports is not enough for rule 1, because the missing voter may
+ * be the one that counted the lost vote. The timeout exists because one dead machine would
+ * otherwise cause an outage at the next restart.
+ *
+ * A *run* is the random number of one start of a process. A *round* is one attempt to collect all
+ * reports. A report echoes the round, which proves that it was written after the round began.
+ *
+ * sr_core_guard_enabled is always true in a node. Tests disable a guard to show that it is needed.
  */
 #include <inttypes.h>
 
@@ -19,6 +30,8 @@
 #include "node/consensus/core/internal.h"
 #include "node/peer/frame.h"
 
+/* Reports are repeated, because one can be lost, and because each updates the peer's record of what
+ * this node has stored. */
 #define REPORT_INTERVAL_MS  1000
 #define WARNING_INTERVAL_MS 5000
 
@@ -33,11 +46,15 @@ static struct sr_log_position position_at(const struct sr_core *core, uint64_t i
     return (struct sr_log_position){sr_core_term_of(core, index), index};
 }
 
+/* A promotion turns standbys (learners in another region) into a new cluster. Its entries act as a
+ * permanent floor, because a leader without them would continue the old cluster's log. */
 bool sr_core_has_promotion(const struct sr_core *core)
 {
     return !is_ahead(core->options.promotion, position_at(core, core->log_last));
 }
 
+/* Whether the uncommitted configuration is that of the promotion. The previous voters then belong
+ * to the old cluster, and waiting for them would block the new one. */
 bool sr_core_is_promoting(const struct sr_core *core)
 {
     uint64_t index = core->raft.configuration_uncommitted_index;
@@ -51,16 +68,23 @@ bool sr_core_rollback_can_vote_for(const struct sr_core *core, struct sr_log_pos
            !is_ahead(check->finding.position, last) && !is_ahead(core->options.promotion, last);
 }
 
+/* A candidate votes for itself, so its own log must meet the same rules. */
 bool sr_core_rollback_can_campaign(const struct sr_core *core)
 {
     return sr_core_rollback_can_vote_for(core, position_at(core, core->log_last));
 }
 
+/* report_ms is 0 until a report has been sent on the current link and in the current round. An
+ * acknowledgment that overtook it would be attributed to the previous run, and cause a false
+ * alarm. */
 bool sr_core_rollback_report_pending(const struct sr_core *core, const struct sr_core_peer *peer)
 {
     return sr_core_guard_enabled(core, SR_GUARD_ROLLBACK) && peer->rollback.report_ms == 0;
 }
 
+/* Records that @peer has stored @term and its log up to @index, as evidence for its next start. The
+ * record never decreases, because a report's applied index can be behind an acknowledgment, and a
+ * rolled-back peer must not erase the evidence. */
 void sr_core_rollback_record(struct sr_core_peer *peer, uint64_t term, uint64_t index)
 {
     struct sr_log_position stored = {term, index};
@@ -78,6 +102,8 @@ static size_t list_voters(const struct sr_core *core, uint64_t ret[SR_CORE_VOTER
     const struct raft_configuration *both[] = {&raft->configuration,
                                                &raft->configuration_committed};
     size_t count = 0;
+    /* An uncommitted configuration can be reverted, so the voters of the previous one count too,
+     * unless they belong to the cluster before a promotion. An ID may be listed twice. */
     bool is_final = sr_core_is_committed(core, raft->configuration_uncommitted_index) ||
                     sr_core_is_promoting(core);
     for (size_t k = 0; k < (is_final ? 1 : 2); k++) {
@@ -107,6 +133,7 @@ static void start_round(struct sr_core *core)
 void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state *found,
                             uint64_t run)
 {
+    /* The round starts at the random run, so that a report to an earlier process cannot echo it. */
     core->rollback = (struct sr_core_rollback){
         .run = run,
         .round = run,
@@ -115,6 +142,7 @@ void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state 
         .since_ms = core->now_ms,
         .warned_ms = core->now_ms,
     };
+    /* A sole voter has no other voter to query, and already leads. */
     if (sr_core_guard_enabled(core, SR_GUARD_ROLLBACK) && !sr_core_sole_voter(core)) {
         core->rollback.finding = found->finding;
         start_round(core);
@@ -136,6 +164,8 @@ static uint64_t find_missing_voter(struct sr_core *core)
 
 /* ---- receiving reports ---- */
 
+/* Stores a finding, or clears it if @member is 0. A failure is fatal, because after a restart this
+ * node could vote without the restriction. */
 static void store_finding(struct sr_core *core, uint64_t member, struct sr_log_position position)
 {
     struct sr_err err;
@@ -169,7 +199,10 @@ static bool detect_rollback(struct sr_core *core, const struct sr_core_peer *pee
 }
 
 /* Detects a voter, skipped by the timeout, that returns with entries that the cluster has replaced.
- * No member can determine whether they were acknowledged. */
+ * Its last entry is from no later term than the timeout, is beyond what this node had at startup,
+ * and is not found in this log, which has reached a later term. No member can determine whether
+ * such entries were acknowledged, so this only alerts the operator. Without a timeout, timeout_term
+ * is 0, and no log qualifies. */
 static void detect_discarded_entries(struct sr_core *core, const struct sr_core_peer *peer,
                                      struct sr_log_position last)
 {
@@ -200,6 +233,8 @@ static void apply_rules(struct sr_core *core, const Strongroom__RollbackCheck *r
     struct sr_core_rollback *check = &core->rollback;
     struct sr_log_position last = {report->last_term, report->last_index};
     bool has_fewer = report->n_voters > 0 && report->n_voters < check->voter_count;
+    /* This node's own list of voters may have been rolled back, so the best log supplies it, even a
+     * learner's. */
     if (is_ahead(last, check->newest) || (has_fewer && !is_ahead(check->newest, last))) {
         check->newest = last;
         check->voter_count = report->n_voters;
@@ -207,6 +242,8 @@ static void apply_rules(struct sr_core *core, const Strongroom__RollbackCheck *r
             check->voters[i] = report->voters[i];
         }
     }
+    /* stored_term is the term that the peer has recorded for this node. It can be above the peer's
+     * own, and this node may have voted in it. */
     sr_core_election_abstain(core, report->term > report->stored_term ? report->term
                                                                       : report->stored_term);
     if (check->is_checking && is_ahead(electable_log(report), check->floor)) {
@@ -221,17 +258,20 @@ static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
     struct sr_log_position last = electable_log(report);
     bool is_detected = detect_rollback(core, peer, report);
     detect_discarded_entries(core, peer, last);
-    /* The member of a finding can lower it: it may have lost entries that it had not synced. */
+    /* The member of a finding can lower it: it may have lost entries that it had not synced.
+     * Otherwise this node could wait forever for a log that no longer exists. */
     if (check->finding.member == peer->id ||
         (is_detected && is_ahead(last, check->finding.position))) {
         store_finding(core, peer->id, last);
     }
+    /* A certain rollback counts even if the timeout has already ended the check. */
     if (check->is_checking || is_detected) {
         apply_rules(core, report);
     }
 }
 
-/* Whether the check depends on the report of @member, which may have been demoted since. */
+/* Whether the check depends on the report of @member, which may have been demoted since. Its report
+ * must then count in full even if it is a standby now, or the wait could not end. */
 static bool is_awaited(const struct sr_core *core, uint64_t member)
 {
     const struct sr_core_rollback *check = &core->rollback;
@@ -243,7 +283,9 @@ static bool is_awaited(const struct sr_core *core, uint64_t member)
     return check->finding.member == member;
 }
 
-/* A standby's evidence keeps this node from reusing a term, but cannot make it wait. */
+/* A standby's evidence keeps this node from reusing a term, but cannot make it wait. A standby's
+ * site is trusted less, and must not be able to stop the voters (decision 0140). The limit on its
+ * terms is tested last, because passing it uses up the standby's allowance. */
 static void handle_standby_report(struct sr_core *core, struct sr_core_peer *peer,
                                   const Strongroom__RollbackCheck *report)
 {
@@ -260,12 +302,15 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RollbackCheck *report)
 {
     struct sr_core_peer_rollback *sender = &peer->rollback;
+    /* This node adopts a reported term for good, so a faulty peer could otherwise exhaust the
+     * terms. */
     uint64_t term_max = raft_current_term(&core->raft) + SR_TERM_JUMP_MAX;
     if (report->term > term_max || report->stored_term > term_max ||
         report->last_term > report->term || report->n_voters > SR_CORE_VOTERS_MAX) {
         sr_core_reject_message(core, peer, "rollback check: term or voters");
         return;
     }
+    /* Store the list first, because sr_core_is_standby uses it to confirm new voters. */
     sender->voter_count = report->n_voters;
     for (size_t i = 0; i < report->n_voters; i++) {
         sender->voters[i] = report->voters[i];
@@ -273,23 +318,34 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     bool is_standby = sr_core_is_standby(core, peer->id) && !is_awaited(core, peer->id);
     if (sender->run != report->run) {
         sender->run = report->run;
+        /* The peer compares this with its disk as it was at startup, so nothing that it stores in
+         * its new run may be included. */
         sender->stored_before = sender->stored;
         sender->has_reported = false;
         sender->has_restarted = true;
     }
+    /* A standby must not be able to prolong the wait by restarting. The flag stays set, in case the
+     * peer turns out to be a voter. */
     if (sender->has_restarted && !is_standby) {
         sender->has_restarted = false;
-        /* As the leader, it may have committed an entry that it had not synced, on voters that
-         * reported before they received it. */
+        /* The peer has restarted, so all voters must report again. As the leader, it may have
+         * committed an entry that it had not synced, on voters that reported before they received
+         * it. No report so far would include that entry. After a timeout, a new round would only
+         * wait for the missing voter again. */
         if (core->rollback.is_checking && !core->rollback.has_timed_out) {
             start_round(core);
         }
     }
     if (sender->round != report->round) {
         sender->round = report->round;
+        /* The peer is waiting for the echo, so report at once. */
         sender->report_ms = 0;
     }
+    /* A leader does not count such a member as caught up, because libraft's match index may include
+     * entries that it has lost. */
     sender->is_rolled_back = report->rolled_back;
+    /* An applied entry is durable in the peer's log. So followers, which see no acknowledgments,
+     * also gather evidence. */
     sr_core_rollback_record(peer, report->term, report->applied_index);
     if (is_standby) {
         handle_standby_report(core, peer, report);
@@ -316,6 +372,8 @@ static void send_report(struct sr_core *core, struct sr_core_peer *peer)
     report.stored_term = peer->rollback.stored_before.term;
     report.stored_index = peer->rollback.stored_before.index;
     report.is_voter = sr_core_is_voter(core, core->options.self);
+    /* Unsynced entries are included, because a leader sends entries before it has synced them, and
+     * they may be committed already. */
     report.last_term = sr_core_term_of(core, core->log_last);
     report.last_index = core->log_last;
     report.voters = voters;
@@ -334,6 +392,8 @@ static void time_out(struct sr_core *core)
            "missing_voter=%016" PRIx64 " hint=\"if this node's disk was rolled back, "
            "acknowledged writes can be lost: see docs/operations/rollback.md\"",
            find_missing_voter(core));
+    /* A timeout during the wait for reports ends only rule 1, and keeps what the reports so far
+     * have shown. A timeout after that wait gives up the floor. Neither affects a finding. */
     check->floor = check->is_waiting ? check->floor : (struct sr_log_position){0};
     check->is_waiting = false;
     check->has_timed_out = true;
@@ -341,7 +401,8 @@ static void time_out(struct sr_core *core)
     check->since_ms = core->now_ms;
 }
 
-/* Whether no other voter is reachable. Learners cannot help this node to form a quorum. */
+/* Whether no other voter is reachable. Learners cannot help this node to form a quorum. A run of 0
+ * means that the peer has never reported. */
 static bool is_isolated(struct sr_core *core)
 {
     for (size_t i = 0; i < core->rollback.voter_count; i++) {
@@ -356,6 +417,7 @@ static bool is_isolated(struct sr_core *core)
 static void advance_check(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
+    /* With 0, the operator prefers an outage to a possible loss, and the check waits forever. */
     uint64_t timeout_ms = core->options.rollback_timeout_ms;
     /* A member that joins with an empty log knows no voters until a member has reported them. */
     if (check->is_waiting && check->voter_count > 0 && find_missing_voter(core) == 0) {
@@ -365,8 +427,11 @@ static void advance_check(struct sr_core *core)
     if (is_isolated(core)) {
         check->since_ms = core->now_ms; /* a timeout would sacrifice safety and gain nothing */
     } else if (core->leader_contact_ms > check->since_ms) {
+        /* A leader is sending the missing entries, so the floor blocks no election, however long
+         * that takes. */
         check->since_ms = core->leader_contact_ms;
     }
+    /* Only synced entries end the check, because a crash could lose the others again. */
     if (!check->is_waiting && !is_ahead(check->floor, position_at(core, core->persisted))) {
         check->is_checking = false;
         check->floor = (struct sr_log_position){0};
@@ -377,6 +442,8 @@ static void advance_check(struct sr_core *core)
     }
 }
 
+/* Explains to the operator why this node has no leader. With a leader, the missing entries arrive
+ * without any intervention. */
 static void warn_if_blocked(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
@@ -407,6 +474,7 @@ void sr_core_rollback_step(struct sr_core *core)
     if (check->is_checking || check->finding.member != 0) {
         warn_if_blocked(core);
     }
+    /* Reports continue after this node's own check, because the peers' checks need them. */
     for (size_t i = 0; i < core->peer_count; i++) {
         if (core->peers[i].up && core->now_ms >= core->peers[i].rollback.report_ms) {
             send_report(core, &core->peers[i]);

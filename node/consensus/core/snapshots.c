@@ -8,22 +8,34 @@
  *     ─► segments beyond log_retention_bytes or log_retention_entries are released
  *
  * The threshold is in bytes, not in entries as in libraft, because entry sizes vary by a factor of
- * 100,000. At least one trailing entry is kept; otherwise a follower that is one entry behind would
- * need a snapshot.
+ * 100,000. Some *trailing* entries, at least one, stay in memory behind a snapshot. Otherwise even
+ * a follower that lags slightly would have to catch up from the disk.
+ *
+ * The state is a database on disk, so it is its own snapshot (Raft thesis, section 5.2). To
+ * *release* entries is to delete them from disk. The invariant is: released <= metadata index <=
+ * the state's durable index. The disk retains more than a restart needs, so that a lagging follower
+ * can catch up without a copy of the entire state.
+ *
+ * truncate_index overrides both the threshold and the retention. It is set when entries must
+ * disappear early, for example because they contain a key that is being destroyed.
+ *
+ * sr_core_guard_enabled is always true in a node. Tests disable a guard to show that it is needed.
  */
 #include <string.h>
 
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
 
-/* Delay before retrying a metadata write on a full disk. The write eventually frees space. */
+/* Delay before retrying a metadata write on a full disk. The write must not be given up, because
+ * the log can be released only after it. */
 #define RETRY_MS 1000
 /* The log is released in steps, because syncs stall while a disk discards a deleted file's
  * blocks. */
 #define RELEASE_STEP_BYTES ((size_t)16 * 1024 * 1024)
 #define RELEASE_PAUSE_MS   100
 
-/* Whether libraft's memory still has entries that must be truncated. */
+/* Whether libraft's memory still has entries that must be truncated. trail.offset is the index
+ * before the oldest entry in memory. */
 static bool has_entries_to_truncate(const struct sr_core *core)
 {
     return core->raft.trail.offset < core->snapshots.truncate_index;
@@ -31,6 +43,7 @@ static bool has_entries_to_truncate(const struct sr_core *core)
 
 static bool is_snapshot_due(const struct sr_core *core)
 {
+    /* The snapshot must be beyond truncate_index, because its last entry stays in memory. */
     if (has_entries_to_truncate(core) && core->raft.commit_index > core->snapshots.truncate_index) {
         return true;
     }
@@ -53,10 +66,14 @@ bool sr_core_snapshots_wanted(const struct sr_core *core)
         sr_core_guard_enabled(core, SR_GUARD_CONFIGURATION)) {
         return false;
     }
+    /* libraft takes the snapshot at its commit index, and assumes that it has applied exactly that
+     * far. After a regression, it has applied more. */
     return !sr_core_guard_enabled(core, SR_GUARD_SNAPSHOT_REGRESSION) ||
            (raft->commit_index > core->snapshots.index && raft->last_applied == raft->commit_index);
 }
 
+/* Only prepares the write. sr_core_snapshots_step submits it once the state is durable, and libraft
+ * keeps its entries until @cb is called. */
 int sr_core_snapshots_put(struct sr_core *core, const struct raft_snapshot *snapshot,
                           struct raft_io_snapshot_put *request, raft_io_snapshot_put_cb cb)
 {
@@ -81,6 +98,7 @@ int sr_core_snapshots_put(struct sr_core *core, const struct raft_snapshot *snap
     core->snapshots.cb = cb;
     core->snapshots.submitted = false;
     core->snapshots.not_before_ms = 0;
+    /* No further snapshot is wanted until this one is done. */
     raft_set_snapshot_threshold(&core->raft, UINT_MAX);
     return 0;
 }
@@ -92,12 +110,17 @@ static uint64_t releasable(const struct sr_core *core)
     uint64_t entries = core->options.log_retention_entries;
     uint64_t index =
         sr_log_samples_index_before(&core->samples, last, core->options.log_retention_bytes);
+    /* The operator can limit the retention in entries as well as in bytes; 0 means no such
+     * limit. */
     if (entries > 0 && last > entries && last - entries > index) {
         index = last - entries;
     }
+    /* A truncation waits until a snapshot covers it, because a restart needs all later entries. */
     if (core->snapshots.truncate_index > index && core->snapshots.truncate_index <= last) {
         index = core->snapshots.truncate_index;
     }
+    /* A hold overrides even a truncation, because its holder has yet to read those entries.
+     * Re-encryption sets one, since its copy of the state catches up from the log. */
     return core->snapshots.hold != 0 && core->snapshots.hold <= index ? core->snapshots.hold - 1
                                                                       : index;
 }
@@ -108,6 +131,7 @@ static void release_log(struct sr_core *core)
     if (snapshots->releasing || core->now_ms < snapshots->resume_ms || core->failed) {
         return;
     }
+    /* A follower that is receiving a copy of the state needs the entries after it. */
     uint64_t index = sr_core_retention_limit(core, releasable(core));
     if (snapshots->unfinished != 0 && snapshots->unfinished < index) {
         index = snapshots->unfinished; /* otherwise it would never finish under heavy writes */
@@ -126,12 +150,15 @@ static void release_log(struct sr_core *core)
     core->env.task_submit(core->env.arg, task);
 }
 
+/* Removes the entries up to @index, first from memory and then from disk. The caller repeats the
+ * call until it is done, which also resumes a release that a hold has blocked. */
 enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t index)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
     snapshots->truncate_index = index;
     if (has_entries_to_truncate(core)) {
-        /* This requires a new snapshot, and the last entry of a snapshot is retained. */
+        /* This requires a new snapshot, and the last entry of a snapshot is retained. An idle
+         * cluster would never get there, so the caller may have to propose an entry. */
         return core->log_last > index && core->log_last > snapshots->index
                    ? SR_TRUNCATE_PENDING
                    : SR_TRUNCATE_NEEDS_ENTRY;
@@ -140,6 +167,8 @@ enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t inde
     return snapshots->released >= index ? SR_TRUNCATE_DONE : SR_TRUNCATE_PENDING;
 }
 
+/* Keeps the entries from @index onward; 0 ends the hold. A release that is already running is not
+ * affected. */
 void sr_core_hold(struct sr_core *core, uint64_t index)
 {
     core->snapshots.hold = index;
@@ -152,9 +181,13 @@ void sr_core_snapshots_step(struct sr_core *core)
         release_log(core);
     }
     if (snapshots->request == NULL) {
+        /* libraft cannot be made to take a snapshot directly. With a threshold of 1, it does so
+         * after one of its next events. */
         raft_set_snapshot_threshold(&core->raft, is_snapshot_due(core) ? 1 : UINT_MAX);
         return;
     }
+    /* A restart replays only the entries after the metadata. If that were written first, a crash
+     * would lose the entries that the state had not flushed. */
     bool durable = core->env.durable_index(core->env.arg) >= snapshots->want_index ||
                    !sr_core_guard_enabled(core, SR_GUARD_METADATA_DURABLE);
     if (!snapshots->submitted && durable && core->now_ms >= snapshots->not_before_ms) {
@@ -165,6 +198,8 @@ void sr_core_snapshots_step(struct sr_core *core)
     }
 }
 
+/* Returns how many entries up to @index stay in memory: about trailing_bytes, without those that
+ * must be truncated. */
 static unsigned trailing(const struct sr_core *core, uint64_t index)
 {
     if (!sr_core_guard_enabled(core, SR_GUARD_TRAILING)) {
@@ -186,7 +221,8 @@ static void metadata_done(struct sr_core *core)
     sr_check(request != NULL && snapshots->submitted);
     snapshots->index = snapshots->want_index;
     snapshots->request = NULL;
-    /* Read by libraft in the callback. */
+    /* libraft drops its entries in the callback, so the number to keep must be set first. It is
+     * computed for each snapshot, because libraft counts entries and the limit is in bytes. */
     raft_set_snapshot_trailing(&core->raft, trailing(core, snapshots->index));
     snapshots->cb(request, 0);
     release_log(core);
@@ -203,10 +239,13 @@ static void retry_later(struct sr_core *core, struct sr_core_task *task)
 
 void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task)
 {
+    /* A full disk is temporary, and the previous metadata remains valid, so the node keeps
+     * running. */
     if (task->kind == SR_CORE_METADATA && task->status == SR_NO_SPACE) {
         retry_later(core, task);
         return;
     }
+    /* SR_AGAIN means that one step is done, and segments remain. */
     if (task->kind == SR_CORE_RELEASE && task->status == SR_AGAIN) {
         core->snapshots.releasing = false;
         core->snapshots.unfinished = task->index;
@@ -231,11 +270,13 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
 void sr_core_snapshots_close(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
+    /* Dropping unwritten metadata is safe, because no entry has been released on account of it. */
     sr_core_task_free(snapshots->task);
     snapshots->task = NULL;
     if (snapshots->request != NULL) {
         struct raft_io_snapshot_put *request = snapshots->request;
         snapshots->request = NULL;
+        /* libraft frees the snapshot only in this callback. */
         snapshots->cb(request, RAFT_CANCELED);
     }
 }
