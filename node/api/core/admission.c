@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides whether this node's state allows it to serve a call.
+ * Decides whether this node's state allows it to serve a call, whichever client has sent it.
+ *
+ * A node whose data may be wrong or far behind must not return records. But operators need its
+ * status, and the methods that repair it, in exactly those states. So each state below rejects a
+ * call, unless the method has the flag that permits it. A method without flags is therefore safe by
+ * default. A rejected call has had no effect, and the client can try another node.
  */
 #include "base/log.h"
 #include "node/api/core/internal.h"
@@ -13,6 +18,8 @@ bool api_store_failed(struct sr_api *api)
     if (sr_store_failure(api->env->store, &err) == SR_OK) {
         return false;
     }
+    /* The failure is permanent, and calls and ticks keep checking it, so logging it each time would
+     * flood the log. */
     if (!api->failure_logged) {
         api->failure_logged = true;
         sr_log(SR_LOG_ERROR, "api", "store failed; rejecting calls", "reason=\"%s\"", err.text);
@@ -20,11 +27,14 @@ bool api_store_failed(struct sr_api *api)
     return true;
 }
 
+/* A consistency check has found that this node's state differs from that of the other members. Only
+ * the alarm for this node counts, so that the members with a correct state keep serving. */
 bool api_is_quarantined(const struct sr_api *api)
 {
     return (sr_store_alarms(api->env->store) & SR_ALARM_CORRUPT_HERE) != 0;
 }
 
+/* A put is written to both the Raft log and the database, so either can be what is full. */
 bool api_has_space(const struct sr_api_env *env)
 {
     struct sr_consensus_info info;
@@ -34,6 +44,8 @@ bool api_has_space(const struct sr_api_env *env)
 
 bool api_accepts_puts(const struct sr_api *api)
 {
+    /* Local space is not enough, because a put needs a quorum. The alarm shows that too few voters
+     * have space. */
     return api_has_space(api->env) && (sr_store_alarms(api->env->store) & SR_ALARM_NO_PUTS) == 0;
 }
 
@@ -44,7 +56,10 @@ bool api_has_leader(const struct sr_api *api)
     return info.leader != 0;
 }
 
-/* Until then the state is the predecessor's, and a watch would continue across the lost writes. */
+/* Whether this node has entered a cluster that was promoted from standbys, but has not applied its
+ * first entry. Until then the state is the predecessor's, and a watch would continue across the
+ * lost writes. last_index is the last entry that was taken from the predecessor, so applying it is
+ * not enough. */
 static bool is_promotion_pending(const struct sr_api_env *env)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(env->lineage);
@@ -53,15 +68,21 @@ static bool is_promotion_pending(const struct sr_api_env *env)
 
 enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsigned flags)
 {
+    /* The request to seal the node has this flag, because the emergency stop must work in every
+     * state. */
     if ((flags & ALWAYS) != 0) {
         return SR_API_NONE;
     }
+    /* A seal is the emergency stop. It denies access at once, before the keys have been wiped. */
     if (api->env->sealing != NULL && atomic_load(api->env->sealing)) {
         return SR_API_STOPPED;
     }
+    /* With etcd's metadata "hasleader", a client prefers an error to waiting at a node that is cut
+     * off. */
     if (call->has_leader && !api_has_leader(api)) {
         return SR_API_NO_LEADER;
     }
+    /* A node that is shutting down has closed its streams, and a new one would delay that. */
     if ((flags & STREAM) != 0 && api->is_draining) {
         return SR_API_STOPPED;
     }
@@ -74,8 +95,14 @@ enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsi
     if ((flags & BEFORE_PROMOTION) == 0 && is_promotion_pending(api->env)) {
         return SR_API_PROMOTION_PENDING;
     }
+    /* A learner does not vote, and may be far behind. A standby, which is a learner in another
+     * region, serves everything once it has caught up (api->forwards), because etcd's clients do
+     * not retry a rejected write (decision 0118). That is safe, because its writes and linearizable
+     * reads go through the leader, as those of a follower do. */
     if (!api->is_learner || (flags & ON_LEARNER) != 0 || api->forwards) {
         return SR_API_NONE;
     }
+    /* Even a lagging standby serves a few methods. For example, a client that knows only standbys
+     * must be able to log in and list the voters. */
     return (flags & ON_STANDBY) != 0 && api->is_standby ? SR_API_NONE : SR_API_NOT_FOR_LEARNER;
 }
