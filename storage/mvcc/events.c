@@ -1,15 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Iterates over events in LMDB and then in the memtables, which cover consecutive revisions. LMDB
- * may overlap them, because a flush can occur between referencing the memtables and opening the
- * transaction, so reading from LMDB stops where the oldest memtable starts.
+ * Iterates over the puts and deletes (events) that a read view sees, in revision order. Three
+ * sources cover consecutive revisions: LMDB, the frozen memtable that is being flushed, and the
+ * active memtable. A memtable has the events after its revision `after`.
+ *
+ * LMDB may overlap the memtables, because a flush can commit after the view has referenced them
+ * and before it begins its transaction. Reading from LMDB therefore stops where the oldest
+ * memtable starts. Beyond that point, LMDB could even have revisions that are newer than the
+ * view.
+ *
+ * The position always names the next event to examine, so that a caller can stop after any step
+ * and resume in another view.
  */
 #include "storage/mvcc/events.h"
 
 #include "base/check.h"
 #include "storage/mvcc/store_internal.h"
 
-/* The table that has the events of @revision. NULL: they are in LMDB. */
+/* The table that has the events of @revision. NULL: they are in LMDB. Only the start of a table is
+ * tested, so the active table, which is newer, must come first. */
 static const struct sr_memtable *table_of(const struct sr_view *view, int64_t revision)
 {
     for (int i = SR_ACTIVE; i <= SR_FROZEN; i++) {
@@ -30,6 +39,8 @@ static int64_t stored_until(const struct sr_view *view)
 
 bool sr_events_are_available(const struct sr_view *view, int64_t revision)
 {
+    /* Compaction removes versions only from LMDB, so a memtable is always complete. Compaction also
+     * keeps the events at exactly the compact revision. */
     return revision >= view->state.compact_revision || table_of(view, revision) != NULL;
 }
 
@@ -49,6 +60,8 @@ void sr_events_open(struct sr_events *events, struct sr_view *view, int64_t revi
     sr_check(sr_view_is_open(view));
     *events = (struct sr_events){.view = view, .filter = filter, .revision = revision, .sub = sub};
     events->stored.decryptor = &view->decryptor;
+    /* The view's other reads move this cursor too. That is safe, because each step seeks its
+     * position again. */
     events->stored.cursor = view->log;
 }
 
@@ -76,10 +89,15 @@ static int step_in_table(struct sr_events *events, const struct sr_memtable *tab
         events->entry != NULL ? sr_memtable_log_next(events->entry)
                               : sr_memtable_log(table, events->revision, events->sub);
 
+    /* Keeping the entry saves the next step a search. */
     events->entry = entry;
+    /* The apply thread keeps adding to the active table. Later entries may belong to a revision
+     * that is not complete yet, so they count as the end. */
     if (entry == NULL || entry->version.mod_revision > events->view->visible) {
         const struct sr_view *view = events->view;
         bool is_last = table == view->tables[SR_ACTIVE];
+        /* Continue after the last revision that this table covers, whether or not that has an
+         * event. Otherwise the next step would select the same table again. */
         move_to(events, (is_last ? view->visible : view->tables[SR_ACTIVE]->after) + 1, 0);
         events->entry = NULL;
         return SR_AGAIN;
@@ -92,7 +110,7 @@ static int step_in_table(struct sr_events *events, const struct sr_memtable *tab
     return is_wanted(events) ? SR_OK : SR_AGAIN;
 }
 
-/* The same in LMDB. */
+/* Advances one step in LMDB. SR_AGAIN: the event is filtered out, or LMDB has no more. */
 static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct sr_err *err)
 {
     struct sr_event_reader *reader = &events->stored;
@@ -101,7 +119,9 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     int status = sr_event_find(reader, events->revision, events->sub, &event, err);
 
     if (status == SR_OK && event.version.mod_revision > last) {
-        SR_TRY(sr_event_decrypt(reader, &event, err)); /* or corruption could look like the end */
+        /* The revision is not authenticated until the record is decrypted. A corrupt one could
+         * look like the end, and the remaining events would be skipped. */
+        SR_TRY(sr_event_decrypt(reader, &event, err));
     }
     if (status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last)) {
         move_to(events, last + 1, 0);
@@ -111,6 +131,10 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     events->key = event.key;
     sr_work_spend_key(work, event.key);
     move_to(events, event.version.mod_revision, event.version.sub + 1);
+    /* The filter comes first, so that the values of other keys are not decrypted. The price is
+     * that the name of an excluded event is never authenticated. About one in 256 corrupt names
+     * still has a valid encoding, and its event is then skipped until the scrub, or a read of that
+     * version, fails the store. Snapshots and backups authenticate every event. */
     if (!is_wanted(events)) {
         return SR_AGAIN;
     }
@@ -125,24 +149,33 @@ int sr_events_next(struct sr_events *events, struct sr_work *work, struct sr_err
     struct sr_view *view = events->view;
     int status = SR_AGAIN;
 
+    /* sr_writer_view cannot return an error, so its failure to open is reported by the reads. */
     if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
     while (status == SR_AGAIN) {
         const struct sr_memtable *table = table_of(view, events->revision);
+        /* This precedes the test of the budget, so that a reader that has caught up learns so
+         * even if its last event has used up the work. */
         if (events->revision > view->visible) {
             return SR_NOT_FOUND;
         }
         if (work->left == 0) {
             return SR_AGAIN;
         }
+        /* Every step is charged, or a filter that matches nothing would read the whole history
+         * in one call. */
         sr_work_spend(work, 1);
         status = table != NULL ? step_in_table(events, table, work)
                                : step_in_lmdb(events, work, &view->err);
     }
+    /* Corruption or an I/O error concerns more than this reader, so it is reported to the store
+     * too. The position may already be past the bad event, so the caller must not resume. */
     if (status != SR_OK) {
         return sr_view_failed(view, err);
     }
+    /* Only a returned event is charged for its value, because the values of excluded events are not
+     * read. */
     sr_work_spend_value(work, &events->version);
     return SR_OK;
 }

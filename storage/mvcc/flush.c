@@ -3,6 +3,20 @@
  * Writes a frozen memtable to LMDB. One transaction appends its records to the log table and stores
  * the applied index, so after a crash LMDB is complete up to that index and the Raft log has the
  * rest. The index table is updated in batches by later transactions (index_buffer.h).
+ *
+ * A commit for each Raft log entry would be too slow. So the apply thread collects changes in a
+ * memtable, and freezes it when it is due. The flush thread then takes these steps:
+ *
+ *    1. It copies the store's progress into a struct flush.
+ *    2. It fills one transaction with the memtable, a batch of the index buffer (the headers
+ *       that the index still lacks), a batch of compaction, and finally the state.
+ *    3. It commits.
+ *    4. It installs the new progress, and releases the memtable.
+ *
+ * The durable state and the progress of compaction and indexing change only after the commit. A
+ * flush that fails because the disk is full can therefore be repeated with the same memtable. While
+ * a snapshot or backup holds a pin (pin.c), a transaction removes no old versions, request IDs, or
+ * audit blocks.
  */
 #include <string.h>
 
@@ -24,7 +38,7 @@
 /* The transaction that is being written. */
 struct flush {
     struct sr_store *store;
-    struct sr_memtable *memtable; /* NULL: compaction only */
+    struct sr_memtable *memtable; /* NULL: only background work, such as compaction */
     MDB_txn *txn;
     struct sr_state state;
     struct sr_compaction compaction;
@@ -42,10 +56,13 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
 {
     const struct sr_version *version = &entry->version;
 
+    /* Encryption appends a header and padding to its input, and readers still use the entry, so
+     * the value is copied. */
     sr_buf_clear(plain);
     sr_buf_append(plain, entry->value, version->value_size);
     SR_TRY(sr_record_encrypt(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
                              plain, &flush->scratch, err));
+    /* The digest lets startup and the scrub detect a record that was removed from the file. */
     struct sr_table_digests *digests = &flush->store->lmdb.digests;
     digests->sums[SR_DIGEST_LOG] +=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
@@ -81,6 +98,8 @@ static int fill(struct flush *flush, struct sr_err *err)
         flush->state = flush->memtable->state;
         SR_TRY(put_log(flush, err));
         SR_TRY(sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err));
+        /* The audit index follows the blocks, whose write creates its table and counts their
+         * bytes. */
         SR_TRY(sr_audit_index_write(&store->lmdb, flush->txn, flush->memtable, err));
         SR_TRY(sr_requests_write(store, flush->txn, flush->memtable->dedup, &flush->state.requests,
                                  flush->may_remove, err));
@@ -91,28 +110,39 @@ static int fill(struct flush *flush, struct sr_err *err)
                                       &flush->subject_files, err));
         SR_TRY(sr_system_records_write(store, flush->txn, flush->memtable->system_records, err));
     }
+    /* These two have a backlog of their own, so they also run without a memtable. */
     SR_TRY(sr_entries_write(store, flush->txn, flush->memtable, err));
     SR_TRY(sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err));
+    /* Compaction has skipped the history that the policy retained. If this memtable ends a
+     * retention or a legal hold, it must go back, or that history would stay forever. It uses the
+     * policy that is durable with this transaction, and not apply's newer one, so that the stored
+     * history always matches the stored policy. */
     const struct sr_system_record *durable = store->durable_records[SR_SYSTEM_POLICY];
     const struct sr_system_record *policy =
         flush->memtable != NULL ? flush->memtable->system_records[SR_SYSTEM_POLICY] : durable;
     sr_compaction_rewind(&flush->compaction,
                          sr_released_from(sr_retention_in(durable), sr_retention_in(policy)));
     sr_compaction_set_target(&flush->compaction, flush->state.compact_revision);
+    /* Compaction stops short of its target while the next incremental backup still needs the
+     * versions in between. */
     flush->limit = sr_pin_limit(store, flush->compaction.target);
     /* Compaction uses the index to find older versions. So the index must have all events up to the
      * limit. */
     if (flush->may_remove && flush->events_max > 0 &&
         sr_compaction_has_work(&flush->compaction, flush->limit) &&
         flush->index_buffer.indexed >= flush->limit) {
+        /* This must precede the commit. A view that opens concurrently with an older compact
+         * revision then starts again, instead of missing versions (view.c). */
         atomic_store(&store->compacting_to, flush->compaction.target);
         SR_TRY(sr_compaction_step(store, flush->txn, &flush->compaction, policy, flush->limit,
                                   flush->events_max, err));
     }
+    /* The import of a snapshot stores its progress with its data, so that it can resume. */
     if (store->incoming.size > 0) {
         SR_TRY(sr_meta_put_encrypted(&store->lmdb, flush->txn, "incoming",
                                      sr_buf_bytes(&store->incoming), err));
     }
+    /* The state is written last, because it contains the digests of all other writes. */
     sr_state_pack(packed, &flush->state, &flush->compaction, flush->index_buffer.indexed);
     return sr_meta_put_state(&store->lmdb, flush->txn, (struct sr_bytes){packed, sizeof(packed)},
                              err);
@@ -124,8 +154,11 @@ static int commit(struct flush *flush, struct sr_err *err)
     uint64_t start_ns = sr_clock_monotonic_ns();
     int status = mdb_txn_commit(flush->txn);
 
+    /* LMDB frees the transaction even if the commit fails. */
     flush->txn = NULL;
     sr_histogram_observe(&store->metrics.commit_duration, sr_clock_monotonic_ns() - start_ns);
+    /* The audit and lease tables are created on first use. Other threads may use their handles
+     * only once the creating transaction has committed. */
     if (status == 0 && flush->state.audit.head.number > 0) {
         atomic_store(&store->lmdb.has_audit, true);
     }
@@ -149,10 +182,14 @@ static void finish_flush(struct flush *flush)
 
     sr_check(flush->txn == NULL);
     store->compaction = flush->compaction;
+    /* Other threads must not read store->compaction, and get these copies. An erasure, for example,
+     * learns from compacted_to that its versions are removed. The cursor's own revision may be only
+     * partly compacted, and so is not reported. */
     atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
     atomic_store(&store->compaction_batches, store->compaction.batches);
     atomic_store(&store->compaction_pending, compacting && flush->may_remove);
     if (memtable != NULL) {
+        /* This precedes clearing `frozen`. In between, a view would find these versions nowhere. */
         sr_index_buffer_fill(store, memtable);
     }
     pthread_mutex_lock(&store->mutex);
@@ -161,18 +198,23 @@ static void finish_flush(struct flush *flush)
         sr_check(store->frozen == memtable); /* only this thread clears it */
         store->frozen = NULL;
     }
+    /* If compaction waits for the index, the buffer is written even if it is not full. On an
+     * idle store, it would never fill. */
     drained = sr_index_buffer_rotate(store, &flush->index_buffer,
                                      compacting && flush->index_buffer.indexed < flush->limit);
     pthread_mutex_unlock(&store->mutex);
+    /* Freeing a table wipes its memory, which takes too long to do under the mutex. */
     sr_memtable_unref(drained);
     if (memtable == NULL) {
         return;
     }
+    /* Open views may keep the memtable alive, but they read none of the following parts. */
     sr_requests_release(memtable->dedup);
     memtable->dedup = NULL;
     sr_lease_changes_free(memtable->leases);
     memtable->leases = NULL;
     sr_buf_wipe(&memtable->control_rows);
+    /* The next flush compares its system records with these, to find what has changed. */
     sr_system_records_unref(store->durable_records);
     memcpy(store->durable_records, memtable->system_records, sizeof(memtable->system_records));
     memset(memtable->system_records, 0, sizeof(memtable->system_records));
@@ -206,8 +248,11 @@ static int write_transaction(struct flush *flush, struct sr_err *err)
         mdb_txn_abort(flush->txn);
     }
     sr_subject_files_close(&flush->subject_files);
+    /* The salt of a new encryption key is stored by the first transaction that uses it. If that one
+     * has failed, the next one must store it again. */
     sr_value_txn_end(lmdb, status == SR_OK);
     if (status != SR_OK) {
+        /* The digests were updated in place, and would count the aborted rows again in a retry. */
         lmdb->digests = committed;
     }
     return status;
@@ -217,13 +262,20 @@ static int flush_once(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
 
+    /* LMDB passes no context to the comparator of encrypted names, so a thread must select its
+     * store before it calls LMDB. */
     sr_lmdb_enter(&store->lmdb);
+    /* If this transaction may remove versions, new pins wait until it ends. A snapshot that began
+     * in between could otherwise lose versions that it needs. */
     flush->may_remove = sr_pin_remove_begin(store);
     int status = write_transaction(flush, err);
     sr_pin_remove_end(store);
     return classify_short_write(store, status, err);
 }
 
+/* No other thread uses the store yet, so the buffer is rotated without the mutex. An import or a
+ * restore ends with this, so that the next open need not rebuild the buffer. The open calls it if
+ * the rebuilt buffer is far above its limit. */
 int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
 {
     (void)sr_index_buffer_rotate(store, &store->index_buffer, true); /* releases no table */
@@ -257,8 +309,15 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
     flush.memtable = with_memtable ? store->frozen : NULL;
     flush.state = store->durable;
     pthread_mutex_unlock(&store->mutex);
+    /* Flushing the memtable would add its headers to the index buffer. If that is full, this
+     * transaction drains it without the memtable, which bounds its memory and the time to rebuild
+     * it at startup. */
     *ret_again = flush.memtable != NULL && sr_index_buffer_is_full(store);
     limit = sr_pin_limit(store, store->compaction.target);
+    /* Avoid a synced commit that has nothing to write. A lagging index buffer and deferred
+     * deletions of index entries get a transaction even without a memtable, or an idle store would
+     * never finish them. A compaction that a pin blocks does not count as pending, because the
+     * flush thread would keep calling without any progress. */
     if (flush.memtable == NULL &&
         !(with_memtable && (sr_index_buffer_is_lagging(store) || store->entries.has_deferred))) {
         bool is_pending =
@@ -290,21 +349,32 @@ static int flush_steps(struct sr_store *store, bool with_memtable, size_t events
     while (again) {
         SR_TRY(flush_step(store, with_memtable, events_max, &again, err));
     }
+    /* The files with erased encryption keys may be destroyed only now that LMDB no longer lists
+     * them. */
     return sr_subject_files_cleanup(store, err);
 }
 
+/* @with_memtable and @events_max let the caller run compaction and flushes in separate
+ * transactions, so that it can measure and pace the former without delaying the latter. */
 int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,
                         struct sr_err *err)
 {
+    /* @err may be NULL, but the store must keep the text of its failure. */
     struct sr_err local;
     SR_TRY(sr_store_failure(store, err));
     int status = flush_steps(store, with_memtable, events_max, &local);
+    /* This also runs after an error or an idle call. It is how the store notices that the disk has
+     * filled, or has space again. */
     sr_store_refresh(store);
+    /* Released memtables leave their pages in a cache. Return those that were not reused. */
     sr_huge_trim();
     if (status == SR_OK) {
         return SR_OK;
     }
     (void)sr_err_prefix(&local, "flush");
+    /* A failed write overrides the estimate of the refresh above. sr_store_fail does not fail
+     * the store for this status, so the caller can retry. is_database_full also expires the pins
+     * that keep compaction from freeing space. */
     if (status == SR_NO_SPACE) {
         atomic_store(&store->has_space, false);
         atomic_store(&store->is_database_full, true);

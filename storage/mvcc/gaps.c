@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps disjoint gaps in a search tree, in which overlapping intervals compare as equal.
+ * Caches gaps: key intervals in which a scan on the apply thread found only deleted keys, and
+ * which later scans skip. Forgetting a gap only costs another scan. But a gap that contained a
+ * live key would hide it, so every write splits the gap around its key. Without the cache, each
+ * command could delay all writes by scanning the same deleted keys again. Members have different
+ * gaps, which is safe because a scan skips only keys that affect neither its result nor its charged
+ * cost.
+ *
+ * A gap excludes both of its bounds. The gaps are kept in a search tree in which overlapping
+ * intervals compare as equal, so that one lookup finds an overlap. That order is consistent only
+ * because the stored gaps are disjoint.
  */
 #include "storage/mvcc/gaps.h"
 
@@ -11,7 +20,8 @@
 #include "base/check.h"
 #include "base/secret.h"
 
-/* At this size, all gaps are forgotten. */
+/* Above this size, the next addition forgets all gaps. No result depends on the exact value.
+ * Clients decide which keys are deleted, so the cache needs a bound. */
 #define BYTES_MAX ((size_t)4 * 1024 * 1024)
 
 struct gap {
@@ -35,10 +45,12 @@ static struct gap *gap_new(struct sr_bytes low, struct sr_bytes high)
 
 static void gap_free(void *gap)
 {
+    /* The bounds are plaintext key names, which are as sensitive as values. */
     sr_secret_wipe(gap, size_of(gap));
     sr_free(gap);
 }
 
+/* Two gaps that share a bound do not overlap. That key may be live, so they must stay apart. */
 static int compare_gaps(const void *left, const void *right)
 {
     const struct gap *a = left;
@@ -62,10 +74,14 @@ static void detach(struct sr_gaps *gaps, const struct gap *gap)
 
 void sr_gaps_add(struct sr_gaps *gaps, struct sr_bytes low, struct sr_bytes high)
 {
+    /* Such an interval has no keys. It would not even compare as equal to itself, so it could not
+     * be found or detached. */
     if (sr_bytes_compare(low, high) >= 0) {
         return;
     }
     struct gap *gap = gap_new(low, high);
+    /* Absorb every overlapping gap, to keep the tree disjoint. Searching with the original bounds
+     * suffices, because what an absorbed gap adds overlaps no other stored gap. */
     for (struct gap *other; (other = find(gaps, low, high)) != NULL;) {
         struct gap *both =
             gap_new(sr_bytes_compare(gap->low, other->low) < 0 ? gap->low : other->low,
@@ -79,9 +95,12 @@ void sr_gaps_add(struct sr_gaps *gaps, struct sr_bytes low, struct sr_bytes high
         sr_gaps_clear(gaps);
     }
     gaps->bytes += size_of(gap);
+    /* tsearch fails only if memory runs out, which aborts here as it does in sr_alloc. */
     sr_check(tsearch(gap, &gaps->root, compare_gaps) != NULL);
 }
 
+/* Unlike compare_gaps, this includes the lower bound: a scan that has just examined that key can
+ * continue at the upper one. */
 static int compare_key(const void *left, const void *right)
 {
     const struct sr_bytes *key = left;
@@ -100,9 +119,12 @@ bool sr_gaps_find(const struct sr_gaps *gaps, struct sr_bytes key, struct sr_byt
 
 void sr_gaps_split(struct sr_gaps *gaps, struct sr_bytes key)
 {
+    /* This matches only if @key is strictly inside. Writing a bound leaves a gap valid. */
     struct gap *gap = find(gaps, key, key);
     if (gap != NULL) {
         detach(gaps, gap);
+        /* The old gap is detached first, or the halves would merge with it. It is freed last,
+         * because they copy its bounds. */
         sr_gaps_add(gaps, gap->low, key);
         sr_gaps_add(gaps, key, gap->high);
         gap_free(gap);

@@ -3,11 +3,20 @@
  * Encodes the "state" value of the `meta` table: the state at the applied index, and the progress
  * of compaction and indexing.
  *
+ * Every flush writes this value in the same LMDB transaction as its data. After a crash, it
+ * therefore shows exactly which Raft log entries must be applied again. It includes the term and
+ * the Raft configuration, because the log entries that had them may have been released. The
+ * indexed revision is the one up to which the table `idx` is complete; startup rebuilds the
+ * rest. Integers are big-endian:
+ *
  *    applied index u64, revision u64, compact revision u64, hash 32,
  *    compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
  *    term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
  *    timeline (timeline.h), compaction: rewound from u64, batches u64,
  *    table digests (table_digest.h): key 16, a sum u64 for each table
+ *
+ * The digests are appended by sr_meta_put_state. The other fields of struct sr_state have their
+ * own values in `meta`, which are absent until they are first needed.
  */
 #include <string.h>
 
@@ -22,8 +31,10 @@ _Static_assert(SR_STATE_BYTES == 8 + 8 + 8 + 32 + 8 + 8 + 4 + 8 + 8 + 8 + 2 +
 
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction)
 {
-    /* As in etcd, an empty store is at revision 1, and the first change makes revision 2. */
+    /* As in etcd, an empty store is at revision 1, and the first change makes revision 2. The
+     * compact revision is -1 until the first compaction. */
     *state = (struct sr_state){.revision = 1, .compact_revision = -1};
+    /* The cursor starts at 0, beyond the target -1, so no compaction is pending. */
     *compaction = (struct sr_compaction){.target = -1};
 }
 
@@ -35,7 +46,11 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     sr_put_u64(out, state->applied_index);
     sr_put_u64(out + 8, (uint64_t)state->revision);
     sr_put_u64(out + 16, (uint64_t)state->compact_revision);
+    /* Members compare this hash to detect a divergence. It is a chain over past changes, and so
+     * cannot be recomputed from the data. */
     memcpy(out + 24, state->hash, sizeof(state->hash));
+    /* The compact revision only makes old versions unreadable. Each node removes them later in
+     * batches, and the target and cursor let it resume after a restart. */
     sr_put_u64(out + 56, (uint64_t)compaction->target);
     sr_put_u64(out + 64, (uint64_t)compaction->cursor_rev);
     sr_put_u32(out + 72, compaction->cursor_sub);
@@ -43,10 +58,17 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     sr_put_u64(out + 84, state->term);
     sr_put_u64(out + 92, state->configuration_index);
     sr_put_u16(out + 100, state->configuration_size);
+    /* The value has a fixed size, and the caller's buffer is not initialized. */
     memset(out + 102, 0, SR_CONFIGURATION_BYTES_MAX);
     memcpy(out + 102, state->configuration, state->configuration_size);
+    /* The timeline has the latest commit time, and the revisions that restores have skipped.
+     * Without it, a restarted node could not reject a read at a skipped revision. */
     sr_timeline_pack(&state->timeline, out + 102 + SR_CONFIGURATION_BYTES_MAX);
+    /* The cursor is rewound when retained history is released. This field then still shows an
+     * incremental backup which revisions may be incomplete. */
     sr_put_u64(out + SR_STATE_BYTES - 16, (uint64_t)compaction->rewound_from);
+    /* This count shows a scrub, which can span a restart, that versions may have been removed
+     * during its pass. */
     sr_put_u64(out + SR_STATE_BYTES - 8, compaction->batches);
 }
 
@@ -72,6 +94,8 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
     int64_t indexed = (int64_t)sr_get_u64(in + 76);
 
     memcpy(state.hash, in + 24, sizeof(state.hash));
+    /* The value is authentic, but it comes from the disk, so a violation is an error and not an
+     * assertion. Compaction and indexing can lag behind the state, but never be ahead of it. */
     if (state.revision < 1 || state.compact_revision < -1 ||
         state.compact_revision > state.revision || compaction.target < -1 ||
         compaction.target > state.compact_revision || compaction.cursor_rev < 0 || indexed < 1 ||
@@ -88,6 +112,9 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
     return SR_OK;
 }
 
+/* Reads the replicated clock by which request IDs expire. If a restart reset it, this node would
+ * treat a retry differently from the other members. Here and below, the size is requested only to
+ * test for the value, because sr_meta_get_decrypted reports an absent one as corruption. */
 static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_request_clock *ret,
                       struct sr_err *err)
 {
@@ -96,7 +123,7 @@ static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_re
     int status = sr_meta_plaintext_size(decryptor->lmdb, txn, SR_REQUEST_CLOCK_NAME, &size, err);
 
     if (status == SR_NOT_FOUND) {
-        return SR_OK; /* nothing has been flushed yet */
+        return SR_OK; /* no memtable has been flushed yet */
     }
     SR_TRY(status);
     SR_TRY(
@@ -104,6 +131,8 @@ static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_re
     return sr_request_clock_unpack(packed, ret, err);
 }
 
+/* Each lease gets a number that is never reused. The count is stored, because the leases with the
+ * highest numbers may have been revoked. */
 static int read_leases_granted(struct sr_decryptor *decryptor, MDB_txn *txn, uint64_t *ret,
                                struct sr_err *err)
 {
@@ -126,13 +155,18 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
                   struct sr_table_digests *ret_digests, struct sr_err *err)
 {
     uint8_t packed[SR_STATE_BYTES];
+    /* Reading the state also verifies the digest of `meta`, even if the caller needs no digests.
+     * Only that makes it safe to treat an absent value below as one that was never written. */
     struct sr_table_digests unused;
     SR_TRY(sr_meta_get_state(decryptor, txn, packed, sizeof(packed),
                              ret_digests != NULL ? ret_digests : &unused, err));
+    /* This overwrites all of @ret_state, so it must precede the other values. The fields of absent
+     * ones stay zero. After an error, the results are incomplete and must not be used. */
     SR_TRY(unpack_state(packed, ret_state, ret_compaction, ret_indexed, err));
     SR_TRY(read_leases_granted(decryptor, txn, &ret_state->leases_granted, err));
     SR_TRY(sr_control_head_load(decryptor, txn, &ret_state->control, err));
     SR_TRY(sr_audit_span_load(decryptor, txn, &ret_state->audit, err));
+    /* The position of the table of subject keys is stored with the list of its files. */
     SR_AUTO(sr_subject_files_close) struct sr_subject_files files = {0};
     SR_TRY(sr_subject_files_find(decryptor, txn, &files, err));
     ret_state->subjects = files.point;

@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Declares how storage/state/ reads and writes key versions. For use inside storage/ only.
+ * Declares how key versions are read and written. Its main user is storage/state/.
  *
  * Every put and delete creates an immutable version, identified by (key, revision, sub). A reader
- * at a revision sees the newest version at or below it. The key does not exist if that version is a
- * tombstone, if it belongs to a hidden subject (hidden.h), or if it is internal.
+ * at a revision sees the newest version at or below it. For a client, the key does not exist if
+ * that version is a tombstone, if it belongs to a hidden subject (hidden.h), or if it is internal.
+ *
+ * A tombstone is the version that a delete creates. A subject is a person whose records share a
+ * key prefix; it is hidden while its erasure is pending. Internal keys are a reserved range that
+ * no request can see, for the chunks of blobs and for purge markers (history/retention.h).
+ *
+ * Apart from SR_NOT_FOUND and SR_AGAIN, an error of a read means that the store has failed.
  */
 #ifndef SR_STORAGE_MVCC_MVCC_H
 #define SR_STORAGE_MVCC_MVCC_H
@@ -14,41 +20,51 @@
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
 
-/* The end of an interval that has none (interval.h). The same byte is the smallest key. */
+/* The end of an interval that has none (interval.h). The same byte is the smallest key. As in etcd,
+ * it is one zero byte, because an empty end selects a single key. */
 #define SR_NO_END       ((struct sr_bytes){(const uint8_t *)"", 1})
 #define SR_SMALLEST_KEY SR_NO_END
 
+/* The metadata of a version. The first four fields have their etcd meanings. */
 struct sr_version {
     int64_t create_revision;
     int64_t mod_revision;
     int64_t version; /* 1 at creation */
     int64_t lease;
-    uint32_t sub;        /* position within its revision */
+    /* The position within its revision. It orders the changes of one transaction. */
+    uint32_t sub;
     uint32_t value_size; /* as stored: after compression and its subject's encryption */
     uint32_t plain_size; /* before compression (compression.h); 0: the value is not compressed */
-    bool tombstone;      /* then version is 0, as is create_revision except in a purge marker */
-    bool encrypted;      /* the value is encrypted with its subject's key (subject_value.h) */
-    uint64_t time_ms;    /* the commit time of its revision, since 1970 (decision 0089) */
+    /* If this is set, `version` is 0. So is create_revision, except in a purge marker, which keeps
+     * the revision that bounds its purge there. */
+    bool tombstone;
+    bool encrypted;   /* the value is encrypted with its subject's key (subject_value.h) */
+    uint64_t time_ms; /* the commit time of its revision, since 1970 (decision 0089) */
 };
 
 /* The size of the value in a response, plus the overhead of its subject's encryption at most.
- * Limits on memory and work use this size. */
+ * Limits on memory and work use this size. The stored size would let a value that compresses well
+ * evade them. */
 static inline uint32_t sr_version_plain_size(const struct sr_version *version)
 {
     return version->plain_size > 0 ? version->plain_size : version->value_size;
 }
 
-/* A work budget. Each key examined costs its weight, and reading a value one unit per KiB. */
+/* A work budget. Each key examined costs its weight, and reading a value one unit per KiB. A
+ * read that exhausts its budget yields, so that it cannot monopolize its thread. Apply rejects a
+ * command that exhausts it, so there the cost must be the same on all members. */
 struct sr_work {
     size_t left;
 };
 
+/* Stops at 0, because the last key or value may cost more than is left. */
 static inline void sr_work_spend(struct sr_work *work, size_t spent)
 {
     work->left -= spent < work->left ? spent : work->left;
 }
 
-/* A long key also has a link for about each 465 bytes, which takes two searches of the index
+/* Returns the cost of examining @key. LMDB holds names of up to 465 bytes. A longer key has an
+ * extra index row (a link) for about each 465 bytes, which takes two searches of the index
  * (decision 0086). */
 static inline size_t sr_key_weight(struct sr_bytes key)
 {
@@ -69,41 +85,54 @@ static inline void sr_work_spend_value(struct sr_work *work, const struct sr_ver
 /* ---- Reading, on the thread that opened the view ---- */
 
 /* The newest version of @key at or below @revision. SR_NOT_FOUND, without setting @err, if there is
- * none or if it is a tombstone. */
+ * none, if it is a tombstone, or if the key is hidden or internal. A revision beyond the view's is
+ * treated as the view's. The caller must check for a compacted revision, where versions may be
+ * missing without an error. */
 int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
                 struct sr_version *ret_version, struct sr_err *err);
-/* The same, but it also finds tombstones, hidden keys, and internal keys. */
+/* The same, but it also finds tombstones, hidden keys, and internal keys. History, erasure, and the
+ * reads of blobs need those versions. The caller is responsible for what it reveals to a client. */
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
                     struct sr_version *ret_version, struct sr_err *err);
-/* Append to @value the value of @version, which this view has returned. */
+/* Append to @value the value of @version, which this view has returned. In another view, compaction
+ * may have removed it, which would look like corruption. This is a separate call, because LMDB
+ * stores values apart from their metadata, and many reads need only that. The value is as stored,
+ * so it may still be compressed or encrypted with its subject's key (erasure/subject_value.h). */
 int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                   struct sr_buf *value, struct sr_err *err);
 
 /* Reads the live keys of an interval at one revision, in key order. */
 struct sr_scan;
 /* Start at the first key of @interval. If @after is not NULL, start at the first key greater than
- * *after instead: that resumes an interrupted scan. The bytes of @interval must stay valid until
- * sr_scan_close; those of @after only during this call. */
+ * *after instead: that resumes an interrupted scan. @interval and its bytes must stay valid until
+ * sr_scan_close, and those of @after only during this call. In the writer's view, @revision must
+ * not be before the compact revision, because members have removed different versions there. */
 int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64_t revision,
                  const struct sr_bytes *after, struct sr_scan **ret, struct sr_err *err);
 /* The next live key. Its bytes are valid until the next call. SR_NOT_FOUND (without @err) at the
  * end. */
 int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_version *ret_version,
                  struct sr_err *err);
-/* Makes @scan return deleted keys too, each with its tombstone, as far as they are still stored. */
+/* Makes @scan return deleted keys too, each with its tombstone, as far as they are still stored. A
+ * deleted record still has a history, which may have to be listed or erased. A key that was created
+ * after the scan's revision may also be returned, with a placeholder tombstone whose mod_revision
+ * is above that revision. These placeholders let a scan yield among many such keys. */
 void sr_scan_include_deleted(struct sr_scan *scan);
 /* The same, but the writer's view does not skip tombstones before the compact revision, which may
- * be retained. Its keys and its work then differ between members. */
+ * be retained. Its keys and its work then differ between members, because each member removes
+ * compacted versions at its own pace. Erasure needs this to find retained history. A command must
+ * not let those differences affect its result. */
 void sr_scan_include_compacted(struct sr_scan *scan);
-/* Makes @scan return internal keys too. */
+/* Makes @scan return internal keys too. The code that manages blobs needs this to list their parts
+ * and references. */
 void sr_scan_include_internal(struct sr_scan *scan);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
  * after sr_scan_position. In the writer's view at INT64_MAX, the work is the same on all members.
  */
 int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
                  struct sr_version *ret_version, struct sr_err *err);
-/* Returns the last key examined, or an empty one if there is none yet. Valid until the next
- * call. */
+/* Returns the last key examined, or an empty one if there is none yet. It may be a deleted key, so
+ * that a resumed scan does not examine the same tombstones again. Valid until the next call. */
 struct sr_bytes sr_scan_position(const struct sr_scan *scan);
 void sr_scan_close(struct sr_scan *scan); /* before its view; accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_scan_close, struct sr_scan *);
@@ -111,17 +140,21 @@ SR_DEFINE_AUTO_PTR(sr_scan_close, struct sr_scan *);
 /* ---- Writing, on the apply thread inside sr_store_apply ---- */
 
 /* A view that sees everything applied so far, even changes of the unfinished revision. The store
- * owns it. It is valid until the current sr_store_apply returns. Pass INT64_MAX as the revision to
- * read the newest versions. */
+ * owns it. It is valid until the current sr_store_apply returns. If it could not be opened, its
+ * reads return that error. Pass INT64_MAX as the revision to read the newest versions. */
 struct sr_view *sr_writer_view(struct sr_store *store);
-/* Whether @view is that one. Any thread. */
+/* Whether @view is that one. Any thread. Code that serves both reads and commands must avoid this
+ * node's cached key counts in that view, or members would charge different work. */
 bool sr_view_is_writer(const struct sr_view *view);
 
-/* Add a version to the active memtable. Other threads see it only once its revision is published.
- * Key and value are copied. */
+/* Add a version to the active memtable. Other threads see it only once its revision is
+ * published. Key and value are copied. Versions must be added in ascending order of (revision,
+ * sub), and a revision may change a key only once. The flush appends them in that order, and the
+ * index has one row for each key and revision. */
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,
                    const struct sr_version *version);
-/* Records that the last added version detached its key from @lease (0: none). */
+/* Records that the last added version detached its key from @lease (0: none). Call it directly
+ * after sr_writer_add. The flush needs it to delete the key's row for that lease. */
 void sr_writer_detach(struct sr_store *store, int64_t lease);
 
 #endif

@@ -3,6 +3,19 @@
  * Scans keys by merging ordered sources: the memtables of the view, newest first, and LMDB. Each
  * source offers its next key, with the newest version at or below the revision. If several offer
  * the same key, the first source wins, as an older source never has a newer version.
+ *
+ * A memtable is an in-memory table of recent versions. LMDB's index has a row for each older
+ * version, ordered by name and then newest first. A name that is too long for LMDB is split into
+ * parts. Each part but the last is a link, and the rows that continue one link form its group,
+ * which is stored after all first parts (storage/encryption/name_cipher.h).
+ *
+ * Tombstones, the versions of deletes, take part in the merge and are dropped afterward.
+ * Otherwise an older source would bring a deleted key back.
+ *
+ * The keys that a scan examines are charged to a work budget. In the writer's view, which is that
+ * of the apply thread, the charge decides whether a command is rejected. It must then be the same
+ * on all members, however far each has flushed or compacted. Tombstones that are not charged are
+ * remembered as gaps (gaps.h), so that later scans can skip them.
  */
 #include "base/alloc.h"
 
@@ -32,12 +45,15 @@ struct lmdb_scan {
     bool valid;  /* name and version are set; otherwise the scan is at its end */
 };
 
-/* Entries stepped over one by one before the tree is searched again. */
+/* Entries stepped over one by one before the tree is searched again. A step is cheaper than a
+ * search, but a frequently written key can have thousands of versions. */
 #define STEPS_MAX 4
-/* How many names without a visible version are skipped before one is returned. */
+/* How many names without a visible version are skipped before one is returned. Such names were
+ * created after the revision. They have nothing to do with the hidden subjects of sr_view_hides. */
 #define HIDDEN_MAX 64
 
-/* Move the cursor to @key, as sr_index_lookup_seek does. */
+/* Moves the cursor to the first row at or after @key. Returns LMDB's code, and sets @ret_status to
+ * the result of the checks for corruption. */
 static int seek(struct lmdb_scan *scan, MDB_val *key, MDB_val *encrypted, int *ret_status)
 {
     struct sr_version version;
@@ -50,6 +66,8 @@ static int load_entry(struct lmdb_scan *scan, const MDB_val *key, const MDB_val 
 {
     struct sr_view *view = scan->view;
 
+    /* Decryption authenticates this row, but not the page around it, whose corruption could hide
+     * other rows. */
     if (!sr_index_page_is_intact(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: corrupt page");
     }
@@ -74,6 +92,7 @@ static int decode_name(struct lmdb_scan *scan)
 
 /* ---- Groups ---- */
 
+/* Derives the prefix that all rows in the group of the last link share. */
 static void update_group(struct lmdb_scan *scan)
 {
     if (scan->links.size > 0) {
@@ -82,6 +101,8 @@ static void update_group(struct lmdb_scan *scan)
     }
 }
 
+/* Whether the current row is on the level that is being scanned. Without links, that is the top
+ * level, which ends where the first group begins. */
 static bool is_in_group(const struct lmdb_scan *scan)
 {
     if (scan->links.size == 0) {
@@ -138,15 +159,21 @@ static int find_visible(struct lmdb_scan *scan, int code, int status, MDB_val *k
         } else if (scan->version.mod_revision <= scan->revision) {
             return decode_name(scan);
         } else {
+            /* Seek to the newest version of this name that is old enough, or else to the next
+             * name. */
             is_too_new = true;
             sr_idx_key_set_revision(&scan->position, scan->revision);
         }
         *key = sr_idx_key_val(&scan->position);
         code = seek(scan, key, encrypted, &status);
         if (is_too_new && code == 0 && status == SR_OK && !sr_idx_key_same(&scan->position, key)) {
+            /* A long name counts for more, because each of its links takes further searches. */
             hidden += 1 + scan->links.size / SR_LINK_BYTES;
         }
-        if (hidden >= HIDDEN_MAX) { /* return the name as if it had been deleted */
+        /* Return the name as if it had been deleted, so that sr_scan_step charges it and can yield.
+         * This conceals no key: LMDB has no visible version of it, and one in a memtable wins the
+         * merge. */
+        if (hidden >= HIDDEN_MAX) {
             scan->version =
                 (struct sr_version){.mod_revision = scan->version.mod_revision, .tombstone = true};
             scan->hidden = true;
@@ -168,10 +195,15 @@ static int lmdb_scan_open(struct lmdb_scan *scan, struct sr_view *view, struct s
     scan->view = view;
     scan->revision = revision;
     scan->valid = false;
+    /* The writer's view is handed out even if it has failed to open, so its reads report that
+     * error. */
     if (view->open_status != SR_OK) {
         return view->open_status;
     }
+    /* LMDB passes no context to the comparator of encrypted names, so a thread must select its
+     * store before it calls LMDB. */
     sr_lmdb_enter(&view->store->lmdb);
+    /* The view's own cursor would not do, because a get between two steps would move it. */
     code = mdb_cursor_open(view->txn, view->store->lmdb.idx, &scan->cursor);
     if (code != 0) {
         return sr_lmdb_failed(code, "open scan", &view->err);
@@ -204,6 +236,8 @@ static int lmdb_scan_next(struct lmdb_scan *scan)
     int code;
 
     sr_lmdb_enter(&scan->view->store->lmdb);
+    /* After a name without a visible version, the cursor is already at the next name. A step
+     * would skip that row, so this case always seeks. */
     for (int steps = 0; steps < STEPS_MAX && !scan->hidden; steps++) {
         code = mdb_cursor_get(scan->cursor, &key, &encrypted, MDB_NEXT);
         if (code != 0 || !sr_idx_key_same(&scan->position, &key)) {
@@ -239,7 +273,9 @@ struct sr_scan {
     int64_t revision;
     struct table tables[SR_TABLES];
     struct lmdb_scan lmdb;
-    struct sr_bytes key; /* the key returned last, which the next call passes; in key_bytes */
+    /* The key examined last, in key_bytes. If `started` is set, the sources are still at it, and
+     * the next step moves them on. */
+    struct sr_bytes key;
     bool started;
     bool includes_deleted;
     bool includes_compacted;
@@ -277,6 +313,8 @@ static int seek_sources(struct sr_scan *scan, struct sr_bytes begin, bool above)
             table->entry = sr_memtable_next(&table->cursor, scan->revision);
         }
     }
+    /* The sources will be at keys that have not been examined, so the next step must not advance
+     * them. */
     scan->started = false;
     lmdb_scan_close(&scan->lmdb);
     scan->lmdb = (struct lmdb_scan){0};
@@ -292,7 +330,8 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
     int status;
 
     sr_check(sr_view_is_open(view) || view->open_status != SR_OK);
-    /* Earlier versions may be gone, unless they are retained. */
+    /* Members remove compacted versions at their own pace, so a command that scanned them could
+     * make the members diverge. Other readers may do so, to read retained history. */
     sr_check(revision >= view->state.compact_revision || view != view->store->writer);
     if (after != NULL && sr_bytes_compare(*after, begin) >= 0) {
         begin = *after;
@@ -301,7 +340,9 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
     scan = sr_zalloc(sizeof(*scan));
     scan->view = view;
     scan->interval = interval;
+    /* The tables may have versions that are newer than the view, even of an unfinished revision. */
     scan->revision = revision < view->visible ? revision : view->visible;
+    /* The seek is charged too, or a transaction with many empty ranges would cost nothing. */
     scan->opening_cost = view == view->store->writer ? SR_SCAN_COST : 0;
     status = seek_sources(scan, begin, above);
     if (status != SR_OK) {
@@ -312,7 +353,8 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
     return SR_OK;
 }
 
-/* Move each source past the key that was returned last. */
+/* Moves past the current key in every source that has it. Otherwise an older version would be
+ * returned as the next key. */
 static int advance_sources(struct sr_scan *scan)
 {
     struct lmdb_scan *lmdb = &scan->lmdb;
@@ -340,6 +382,7 @@ static bool smallest(const struct sr_scan *scan, struct sr_bytes *ret_key,
         *ret_version = scan->lmdb.version;
         found = true;
     }
+    /* The sources are visited from oldest to newest, so the newest wins if keys are equal. */
     for (int i = SR_TABLES - 1; i >= 0; i--) {
         const struct sr_memtable_entry *entry = scan->tables[i].entry;
         if (entry == NULL || (found && sr_bytes_compare(sr_memtable_key(entry), *ret_key) > 0)) {
@@ -352,7 +395,8 @@ static bool smallest(const struct sr_scan *scan, struct sr_bytes *ret_key,
     return found;
 }
 
-/* Copies @key, because its source may move on while the caller still uses it. */
+/* Copies @key, because its source may move on while the caller still uses it. Key names are
+ * confidential, so no copy may be left in freed memory. */
 static void set_key(struct sr_scan *scan, struct sr_bytes key)
 {
     if (key.size >= scan->key_bytes.capacity) {
@@ -368,17 +412,26 @@ static void set_key(struct sr_scan *scan, struct sr_bytes key)
 /* Fewer tombstones are not worth a seek. */
 #define GAP_WEIGHT_MIN 16
 
-/* The writer does not pay for a compacted tombstone, which some members have already removed, nor
- * for the rest of a long run, so that a write does not fail merely because the history has grown.
- * Long keys are excepted from the latter, because even one scan of them can take seconds.
- * Returns the gaps by which such tombstones are skipped, or NULL if @version is charged. */
+/* Returns the gaps by which the tombstone @version is skipped free of charge, or NULL if
+ * @version is charged. The writer does not pay for two kinds of tombstones:
+ *
+ *    1. The rest of a long run. Every holder of a lock leaves a tombstone, and a write must not
+ *       fail merely because that history has grown. This does not apply to long keys, because even
+ *       one scan of them can take seconds.
+ *    2. Those before the compact revision. Some members have already removed them, so the charge
+ *       would differ between members. */
 static struct sr_gaps *gaps_for(const struct sr_scan *scan, const struct sr_version *version)
 {
     struct sr_store *store = scan->view->store;
 
+    /* Gaps belong to the apply thread. Other readers yield when their budget is spent, and so need
+     * no free tombstones. With includes_compacted, an erasure looks for retained history, which can
+     * be under any tombstone. */
     if (!version->tombstone || scan->view != store->writer || scan->includes_compacted) {
         return NULL;
     }
+    /* A key that is deleted now may have been live at an earlier revision, so only a scan of the
+     * current state can skip these gaps. */
     if (scan->run_cost >= SR_TOMBSTONE_RUN_COST && scan->revision == INT64_MAX &&
         !scan->includes_deleted && scan->key.size <= SR_SHORT_NAME_BYTES_MAX) {
         return &store->deleted_gaps;
@@ -392,6 +445,8 @@ static void end_gap(struct sr_scan *scan)
     if (scan->gaps == NULL) {
         return;
     }
+    /* A gap must hold for the current state. A scan at an earlier revision does not see the keys
+     * that were written since. */
     if (scan->gap_weight >= GAP_WEIGHT_MIN && scan->revision == INT64_MAX) {
         sr_gaps_add(scan->gaps, sr_buf_bytes(&scan->gap_low), scan->key);
     }
@@ -414,11 +469,13 @@ static int skip_gap(struct sr_scan *scan, struct sr_gaps *gaps)
     if (!sr_gaps_find(gaps, scan->key, &high)) {
         return SR_OK;
     }
+    /* The upper bound is not part of the gap and may be live, so the seek includes it. */
     set_key(scan, high);
     return seek_sources(scan, scan->key, false);
 }
 
-/* Passes all internal keys, free of charge. */
+/* Passes all internal keys, free of charge. They are one reserved range that no request can see.
+ * The current gap ends before it, because its keys are not examined and may be live. */
 static int skip_internal(struct sr_scan *scan)
 {
     end_gap(scan);
@@ -468,8 +525,13 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
         if (version.tombstone) {
             scan->run_cost += sr_key_weight(key);
         } else if (version.mod_revision <= scan->view->state.revision) {
-            scan->run_cost = 0; /* a transaction's own puts came after it paid for the run */
+            /* A live key ends the run, unless the current transaction has put it. That
+             * transaction's cost was measured before its puts, when the tombstones on both sides
+             * were still one run. */
+            scan->run_cost = 0;
         }
+        /* The records of a person whose erasure is pending are hidden. They are charged like
+         * others. */
         if ((!version.tombstone || scan->includes_deleted) &&
             sr_view_hides(scan->view, key) == NULL) {
             break;
@@ -495,11 +557,15 @@ void sr_scan_include_internal(struct sr_scan *scan)
     scan->includes_internal = true;
 }
 
+/* This may be a deleted key, so that a scan that resumes after it does not examine the same
+ * tombstones again. */
 struct sr_bytes sr_scan_position(const struct sr_scan *scan)
 {
     return scan->started ? scan->key : (struct sr_bytes){0};
 }
 
+/* A scan that ends among tombstones still has an open gap, which is recorded here for later
+ * scans. */
 void sr_scan_close(struct sr_scan *scan)
 {
     if (scan == NULL) {

@@ -1,9 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs one batch of a scrub. A stale copy of a page is authentic by itself, but makes the index and
- * the log differ. Looking up each version in the other table would cause random reads, so version
- * hashes are summed instead: both sums must be equal, and the log's must equal its digest
- * (table_digest.h). One running balance tests both.
+ * Runs one batch of a scrub, the background check of the database for corruption. A batch begins
+ * a read transaction, checks the next pages of one table with our own page reader, and
+ * authenticates their rows. LMDB trusts its pages and can crash on a corrupt one, so pages are
+ * checked before LMDB reads their rows. The position advances only if the whole batch succeeds.
+ *
+ * Each version has a record in the table `log`, and after a delay a header in the table `idx`. A
+ * stale copy of a page is authentic by itself, but makes the two differ. Looking up each version
+ * in the other table would cause random reads, so keyed hashes of the versions are summed
+ * instead. One running balance tests two equalities, and must end at 0:
+ *
+ *    1. It starts as the stored digest of the log (table_digest.h), and each record up to the
+ *       revision of the pass is subtracted.
+ *    2. Each header up to the indexed revision is added, and each record up to there is
+ *       subtracted again.
  */
 #include "storage/mvcc/scrub.h"
 
@@ -17,6 +27,7 @@
 #include "storage/mvcc/lmdb/pages_live.h"
 #include "storage/mvcc/store_internal.h"
 
+/* Bounds a batch on a slow disk. While its transaction is open, LMDB cannot reuse freed pages. */
 #define STEP_NS               UINT64_C(100000000)
 #define FULL_SCRUB_STEP_BYTES (UINT64_C(16) << 20)
 
@@ -37,7 +48,9 @@ struct batch {
         events; /* positions of the events in the checked pages, SR_LOG_EVENT_BYTES each */
 };
 
-/* The hash of @version if this pass compares sums and the version is at most at @revision, or 0. */
+/* Returns the hash of @version, or 0 if it is after @revision or this pass compares no sums. The
+ * link of a long key has the revision INT64_MAX, and so never counts. It has no record that would
+ * balance it. */
 static uint64_t digest_of(const struct batch *batch, const struct sr_version *version,
                           int64_t revision)
 {
@@ -48,7 +61,8 @@ static uint64_t digest_of(const struct batch *batch, const struct sr_version *ve
 
 /* ---- Entries ---- */
 
-/* Stops the batch before @key once its budget is spent, after at least one entry. */
+/* Stops the batch before @key once its budget is spent, after at least one entry. Without that
+ * minimum, a pass on a slow disk might never advance. */
 static int visit_any(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
@@ -59,12 +73,15 @@ static int visit_any(void *arg, struct sr_bytes key, struct sr_bytes value, stru
                                   sr_clock_monotonic_ns() < batch->deadline_ns)) {
         return SR_OK;
     }
+    /* A corrupt file cannot fail this check, because the walk has rejected longer keys. */
     sr_check(key.size <= sizeof(batch->after.key));
     memcpy(batch->after.key, key.data, key.size);
     batch->after.key_size = (uint32_t)key.size;
     return SR_AGAIN;
 }
 
+/* Encrypted names are not stored in the order of their bytes, so a bytewise comparison would report
+ * an intact table as corrupt. */
 static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
 {
     const struct batch *batch = arg;
@@ -117,6 +134,7 @@ static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *er
         int64_t revision = (int64_t)sr_get_u64(batch->events.data + at);
         uint32_t sub = sr_get_u32(batch->events.data + at + 8);
         int status = sr_event_read(&reader, revision, sub, &event, err);
+        /* The walk has seen this event in a page. If LMDB's search misses it, so would a reader. */
         if (status == SR_NOT_FOUND || (status == SR_OK && (event.version.mod_revision != revision ||
                                                            event.version.sub != sub))) {
             return sr_err_set(err, SR_CORRUPT, "log: revision %lld is out of order",
@@ -126,6 +144,8 @@ static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *er
         batch->after.balance -= digest_of(batch, &event.version, batch->after.indexed) +
                                 digest_of(batch, &event.version, batch->after.revision);
         *ret_last = revision;
+        /* The links of a long key are index rows that are written with its header. A record that
+         * is not indexed yet may still lack them. */
         if (revision <= batch->indexed) {
             SR_TRY(sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err));
         }
@@ -159,6 +179,8 @@ static int visit_control_row(void *arg, struct sr_bytes key, struct sr_bytes val
     return sr_control_decrypt(&batch->decryptor, batch->pages.txn, key, value, &plain, err);
 }
 
+/* A row of the audit log is a block, whose key is the number of its last entry. This only notes
+ * how far the pages are checked; read_blocks then verifies the hash chain. */
 static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
@@ -166,8 +188,9 @@ static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, st
     if (status == SR_OK && key.size == 8) {
         batch->audit_checked = sr_get_u64(key.data);
     } else if (status == SR_AGAIN && key.size == 8) {
-        sr_put_u64(batch->after.key,
-                   batch->audit_checked + 1); /* where the next block must begin */
+        /* Resume at the first unchecked entry. @key is the last entry of its block, and starting
+         * the chain there would miss a gap before that block. */
+        sr_put_u64(batch->after.key, batch->audit_checked + 1);
     }
     return status;
 }
@@ -182,12 +205,14 @@ static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, 
         .span = *span, .decryptor = &batch->decryptor, .txn = batch->pages.txn, .has_table = true};
     struct sr_audit_block block;
     uint64_t first = from.size == 8 ? sr_get_u64(from.data) : 0;
+    /* Blocks and the head are committed together, so no crash can leave a block after the head. */
     if (batch->audit_checked > span->head.number) {
         (void)sr_audit_corrupt(
             err, span->head.number + 1,
             "replayed, or the head was rolled back: blocks exist after the head");
         return sr_err_prefix(err, "audit log");
     }
+    /* The blocks up to the base are pruned, even if their rows have not been deleted yet. */
     SR_TRY(sr_audit_seek(&cursor, first > span->base.number ? first - 1 : span->base.number, err));
     while (cursor.at.number < (is_last ? span->head.number : batch->audit_checked)) {
         SR_TRY(sr_audit_next(&cursor, &block, err));
@@ -198,7 +223,8 @@ static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, 
 /* ---- Tables ---- */
 
 /* The index is checked first, because corruption there most easily hides a key. Every batch checks
- * `meta` and `epoch`. */
+ * `meta` and `epoch`. Of the tables with visit_any, only the pages are checked; startup compares
+ * their rows with their digests. */
 static const struct table {
     const char *name;
     struct sr_pages_visitor visitor;
@@ -215,7 +241,9 @@ static const struct table {
 };
 #define TABLES (sizeof(tables) / sizeof(tables[0]))
 
-/* Up to `indexed`, only compaction changes the index and log; if it has run, the sums are void. */
+/* Reads the state that this transaction sees, because the one in memory may be ahead of it. The
+ * first batch fixes the revisions of the pass. Up to those, only compaction changes the index and
+ * the log, so sums from different transactions can be combined unless it has run. */
 static int load_state(struct batch *batch, struct sr_err *err)
 {
     struct sr_scrub *scrub = &batch->after;
@@ -233,6 +261,10 @@ static int load_state(struct batch *batch, struct sr_err *err)
                                    .compaction = now,
                                    .balance = batch->digests.sums[SR_DIGEST_LOG]};
     } else if (now != scrub->compaction || indexed < scrub->indexed) {
+        /* A version may have been added to the balance and then removed before it was subtracted,
+         * which would look like corruption. The indexed revision of one database never falls, so a
+         * lower one means that the saved position does not belong to this file. The rest of the
+         * pass still checks pages and rows. */
         scrub->indexed = 0;
         scrub->balance = 0;
     }
@@ -285,6 +317,8 @@ static int check_batch(struct sr_scrub *scrub, uint64_t bytes_max, struct batch 
     SR_TRY(sr_live_pages_begin(&batch->pages, batch->lmdb, tables[scrub->table].name, err));
 
     sr_decryptor_init(&batch->decryptor, batch->lmdb);
+    /* The batch evicts the pages that it has brought into the page cache. Pages that were read
+     * ahead would look cached, stay, and displace the data that clients use. */
     batch->decryptor.log_ahead.is_disabled = true;
     set_budget(batch, bytes_max, start_ns);
     SR_TRY(load_state(batch, err));
@@ -300,9 +334,11 @@ int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes
                   uint64_t *ret_bytes, struct sr_err *err)
 {
     sr_check(scrub->key_size <= sizeof(scrub->key));
+    /* The position of a completed pass starts the next one. */
     if (scrub->table >= TABLES) {
         *scrub = (struct sr_scrub){0};
     }
+    /* has_audit is read before the transaction begins, which cannot use a table created later. */
     struct batch batch = {
         .lmdb = &store->lmdb, .after = *scrub, .has_audit = atomic_load(&store->lmdb.has_audit)};
     int status = check_batch(scrub, bytes_max, &batch, err);
@@ -312,12 +348,16 @@ int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes
     sr_live_pages_end(&batch.pages);
     if (status != SR_OK) {
         (void)sr_err_prefix(err, "scrub of %s/data.mdb", store->dir);
+        /* SR_LIMIT, as after a concurrent commit, does not fail the store. It shows nothing about
+         * the data. The position is unchanged, so the caller can repeat the batch. */
         return sr_store_fail(store, err);
     }
     *scrub = batch.after;
     return scrub->table == TABLES ? SR_OK : SR_AGAIN;
 }
 
+/* Startup runs this after the node has detected corruption or crashed, before it serves any
+ * data. */
 int sr_scrub_all(struct sr_store *store, struct sr_err *err)
 {
     struct sr_scrub scrub = {0};
@@ -338,6 +378,7 @@ void sr_scrub_update_metrics(struct sr_store *store, const struct sr_scrub *scru
 
     if (scrub != NULL) {
         percent = 100 * scrub->done_bytes / ((uint64_t)sr_gauge_read(&metrics->in_use_bytes) + 1);
+        /* The size changes during a pass, and 100 means that none is running. */
         percent = percent < 99 ? percent : 99;
     }
     sr_count(&metrics->scrub_bytes, bytes);

@@ -5,6 +5,15 @@
  *   limit = the least of: the quota, most of LMDB's map, and file + free disk - reserve
  *
  * The limit is compared with the bytes in use, so free pages inside the file count as free space.
+ *
+ * LMDB reuses those pages, but never shrinks its file. If only the free disk counted, a node
+ * that had once filled it would reject puts forever, even after a compaction. The reserve stops
+ * puts before the disk is really full, because deletes and compactions must still be logged and
+ * flushed. An audited read needs space because it appends to the audit log.
+ *
+ * The flush thread measures after each flush, and other threads read the atomic results. If the
+ * disk cannot be measured, the previous results stay. The results do not include unflushed writes,
+ * so the database can exceed its limit by those.
  */
 #include <sys/statvfs.h>
 
@@ -21,13 +30,17 @@ static uint64_t table_bytes(const MDB_stat *stat)
            (stat->ms_branch_pages + stat->ms_leaf_pages + stat->ms_overflow_pages);
 }
 
-/* Measures the database, for the metrics and for read-ahead. */
+/* Measures the database, for the limit, the metrics, and the size of index batches. It runs on the
+ * flush thread, or before that starts, so it can read the digests and the index buffer without a
+ * lock, and no table is created meanwhile. An error is not reported, because it affects no data,
+ * and the next flush measures again. */
 static void refresh_sizes(struct sr_store *store)
 {
     struct sr_lmdb *lmdb = &store->lmdb;
     const MDB_dbi tables[] = {lmdb->meta,    lmdb->epoch,   lmdb->idx,
                               lmdb->log,     lmdb->request, lmdb->entries,
                               lmdb->control, lmdb->lease,   lmdb->attached};
+    /* The last two tables do not exist before the first lease. */
     size_t count = sizeof(tables) / sizeof(tables[0]) - (atomic_load(&lmdb->has_leases) ? 0 : 2);
     uint64_t in_use = 0;
     MDB_txn *txn;
@@ -46,10 +59,14 @@ static void refresh_sizes(struct sr_store *store)
             continue;
         }
         store->idx_leaves = stat.ms_leaf_pages;
+        /* This counts versions. The index also has rows for the links of long keys, and lacks
+         * the versions that are still in its buffer. */
         sr_gauge_set(&store->metrics.keys,
                      (int64_t)(stat.ms_entries - lmdb->digests.sums[SR_DIGEST_LINK_COUNT] +
                                sr_index_buffer_count(&store->index_buffer)));
     }
+    /* The audit log is also reported by itself, for the comparison with its budget. Its tables
+     * exist only after their first use. */
     MDB_stat index;
     if (atomic_load(&lmdb->has_audit) && mdb_stat(txn, lmdb->audit, &stat) == 0 &&
         mdb_stat(txn, lmdb->audit_index, &index) == 0) {
@@ -58,6 +75,7 @@ static void refresh_sizes(struct sr_store *store)
         sr_gauge_set(&store->metrics.audit_bytes, (int64_t)bytes);
     }
     if (mdb_env_info(lmdb->env, &info) == 0) {
+        /* In a new database, the allowance can exceed the file, so the result is capped. */
         uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;
         in_use += OVERHEAD_PAGES * lmdb->page_bytes;
         sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)(in_use < bytes ? in_use : bytes));
@@ -68,9 +86,11 @@ static void refresh_sizes(struct sr_store *store)
 
 /* The Raft log cannot use LMDB's free pages. So this fraction of the reserve must be free disk. */
 #define LOG_RESERVE_DIVISOR 4
-/* In a full map, no flush can commit, not even that of a compaction. This fraction stays free. */
+/* In a full map, no flush can commit, not even that of a compaction. Puts therefore stop while this
+ * fraction is still free. */
 #define MAP_RESERVE_DIVISOR 8
-/* The fraction of the limit that is the default budget of the audit log. */
+/* The fraction of the limit that is the default budget of the audit log. As the log approaches its
+ * budget, its old blocks are moved to the backup targets, which leaves space for records. */
 #define AUDIT_BUDGET_DIVISOR 2
 
 static uint64_t read_bytes(const struct sr_gauge *gauge)
@@ -78,6 +98,8 @@ static uint64_t read_bytes(const struct sr_gauge *gauge)
     return (uint64_t)sr_gauge_read(gauge);
 }
 
+/* A failed flush also calls this, to distinguish a full disk from a broken one. f_bavail omits the
+ * blocks that are reserved for root, which an unprivileged node cannot use. */
 bool sr_store_measure_disk(struct sr_store *store)
 {
     struct statvfs vfs;
@@ -97,6 +119,7 @@ static uint64_t size_limit(const struct sr_store *store)
         read_bytes(&store->metrics.database_bytes) + read_bytes(&store->metrics.disk_free_bytes);
     MDB_envinfo info;
 
+    /* This call fails only for a NULL argument. */
     sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
     limit = limit > options->disk_reserve_bytes ? limit - options->disk_reserve_bytes : 0;
     uint64_t mapped = info.me_mapsize - info.me_mapsize / MAP_RESERVE_DIVISOR;
@@ -123,10 +146,14 @@ void sr_store_refresh(struct sr_store *store)
     sr_gauge_set(&metrics->limit_bytes, (int64_t)limit);
     sr_gauge_set(&metrics->audit_budget_bytes,
                  (int64_t)(audit_budget > 0 ? audit_budget : limit / AUDIT_BUDGET_DIVISOR));
+    /* These differ if only the Raft log lacks space. A full database can cancel the snapshots
+     * that delay its compaction (pin.c), which would not help the Raft log. */
     atomic_store(&store->is_database_full, is_full);
     atomic_store(&store->has_space, !is_full && log_has_space);
 }
 
+/* The two setters run on other threads, which must not measure the database. Their values take
+ * effect at the next refresh. 0 selects the default budget, or no quota. */
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes)
 {
     atomic_store(&store->audit_budget_bytes, bytes);

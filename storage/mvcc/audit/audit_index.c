@@ -3,11 +3,19 @@
  * Writes index pages, and searches the audit log with them. A block is omitted only if an
  * authenticated page excludes it, so a missing or corrupt row makes a search slower, but not
  * incomplete. The scrub reports a corrupt one.
+ *
+ * The audit log is a hash chain of blocks of numbered entries, from its base (the last pruned
+ * entry) to its head. A page is an immutable index of about a megabyte of blocks. Its rows have the
+ * key (last entry, part), so one seek finds the page of an entry. Part 0 is its header, and the
+ * others are chunks of its postings, which name the blocks in which a search term occurs. A search
+ * reads the chunks on demand. The flush thread writes only complete pages, so the newest blocks
+ * have none.
  */
 #include "storage/mvcc/audit/audit_index.h"
 
 #define KEY_BYTES 12
-/* One search call ends after it has this many bytes of blocks, or has read this many index rows. */
+/* One search call ends after it has this many bytes of blocks, or has read this many index rows.
+ * The second limit bounds the work of a search that matches nothing. */
 #define SEARCH_BYTES ((size_t)256 * 1024)
 #define SEARCH_ROWS  384
 
@@ -19,7 +27,8 @@ static MDB_val key_of(uint64_t last, size_t part, uint8_t out[KEY_BYTES])
 }
 
 /* Finds the last entry of a page, or 0: the newest page with MDB_LAST, or with MDB_SET_RANGE the
- * first that reaches entry @number. */
+ * first that reaches entry @number. The key is not authenticated yet. A malformed one counts as no
+ * page, and a forged one fails when its row is decrypted. Either way, a search scans the blocks. */
 static int find_page(const struct sr_audit_cursor *cursor, MDB_cursor_op op, uint64_t number,
                      uint64_t *ret, struct sr_err *err)
 {
@@ -46,6 +55,8 @@ static int put_page(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_in
         uint8_t bytes[KEY_BYTES];
         MDB_val key = key_of(indexer->last, part, bytes);
         sr_buf_clear(&encrypted);
+        /* The key is authenticated, so a row cannot be moved to another page and exclude its
+         * blocks. Nor can it pass as a block, which has the same domain but a shorter key. */
         SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){bytes, KEY_BYTES},
                                 plain, &encrypted, err));
         int code = mdb_put(txn, lmdb->audit_index, &key, &(MDB_val){encrypted.size, encrypted.data},
@@ -58,10 +69,13 @@ static int put_page(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_in
     return SR_OK;
 }
 
-/* Adds the page that starts at @cursor, or notes how many bytes it lacks. */
+/* Adds the page that starts at @cursor, or notes how many bytes it lacks. An incomplete page is
+ * discarded, because storing it would mean rewriting it in every flush. */
 static int add_page(struct sr_lmdb *lmdb, struct sr_audit_cursor *cursor, struct sr_err *err)
 {
     SR_AUTO(sr_audit_indexer_close) struct sr_audit_indexer indexer = {0};
+    /* A page also ends at SR_AUDIT_PAGE_ENTRIES entries, because a posting has only 16 bits for the
+     * position of its block. */
     while (indexer.bytes < sr_audit_page_bytes() && sr_audit_indexer_has_space(&indexer)) {
         struct sr_audit_block block;
         if (cursor->at.number == cursor->span.head.number) {
@@ -78,12 +92,16 @@ static int add_page(struct sr_lmdb *lmdb, struct sr_audit_cursor *cursor, struct
 int sr_audit_index_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
                          struct sr_err *err)
 {
+    /* sr_audit_write counts the missing bytes down, so that not every flush reads the blocks of
+     * the incomplete page again. The count is only a hint, and starts at 0 after a restart. */
     if (memtable->audit == NULL || lmdb->audit_page_lacks > 0) {
         return SR_OK;
     }
     SR_AUTO(sr_decryptor_close) struct sr_decryptor decryptor;
     sr_decryptor_init(&decryptor, lmdb);
-    decryptor.log_ahead.is_disabled = true; /* dirty pages are outside the map */
+    /* Read-ahead works on addresses in LMDB's file mapping, but a write transaction keeps its
+     * changed pages elsewhere. */
+    decryptor.log_ahead.is_disabled = true;
     SR_AUTO(sr_audit_cursor_close)
     struct sr_audit_cursor cursor = {.span = memtable->state.audit,
                                      .decryptor = &decryptor,
@@ -93,6 +111,7 @@ int sr_audit_index_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_mem
     uint64_t base = cursor.span.base.number;
     uint64_t indexed = 0;
     SR_TRY(find_page(&cursor, MDB_LAST, 0, &indexed, err));
+    /* Continue after the last page, unless those blocks are already pruned. */
     SR_TRY(sr_audit_seek(&cursor, indexed > base ? indexed : base, err));
     while (lmdb->audit_page_lacks <= 0) {
         SR_TRY(add_page(lmdb, &cursor, err));
@@ -126,6 +145,7 @@ int sr_audit_index_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct 
 {
     size_t size = value.size - SR_ENCRYPTED_OVERHEAD_BYTES;
     sr_buf_clear(plain);
+    /* The upper bound also catches a short value, for which the subtraction has wrapped around. */
     if (size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX ||
         sr_value_decrypt(decryptor, txn, SR_DOMAIN_AUDIT, key, value, sr_buf_extend(plain, size),
                          err) != SR_OK) {
@@ -154,6 +174,8 @@ static int read_row(struct search *search, uint64_t last, size_t part, struct sr
 static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_err *err)
 {
     struct search *search = arg;
+    /* Consecutive reads of one chunk decrypt it only once. Chunk numbers are relative to a page, so
+     * select_blocks resets this one for each page. */
     if (number != search->chunk_number) {
         SR_TRY(read_row(search, search->page.last, number + 1, &search->chunk, err));
         search->chunk_number = number;
@@ -162,10 +184,13 @@ static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_
     return SR_OK;
 }
 
-/* Returns the blocks of entry @number and of the entry before it, whose hash verifies it. */
+/* Appends to the result the blocks of entry @number and of the entry before it, whose hash verifies
+ * it. */
 static int emit(struct search *search, uint64_t number, struct sr_err *err)
 {
     struct sr_audit_cursor *cursor = &search->cursor;
+    /* The cursor must be before entry number - 1. If it is that close already, a seek could move
+     * it back and repeat a block. */
     if (number > cursor->at.number + 2) {
         SR_TRY(sr_audit_seek(cursor, number - 2, err));
     }
@@ -192,11 +217,14 @@ static int select_blocks(struct search *search, uint64_t last, struct sr_err *er
     struct sr_audit_page *page = &search->page;
     bool with_times = false;
     for (size_t i = 0; i < search->filters.count; i++) {
+        /* A reader that filters by time must learn where the times of the log are out of order. */
         with_times |= (search->filters.list[i]->since_ms | search->filters.list[i]->until_ms) != 0;
     }
     search->chunk_number = SIZE_MAX;
     SR_TRY(read_row(search, last, 0, &search->header, err));
     SR_TRY(sr_audit_page_open(page, sr_buf_bytes(&search->header), err));
+    /* Whatever the filters, the reader must learn what the log has not recorded, or an empty
+     * result would be misleading. */
     SR_TRY(sr_audit_page_select_coverage(page, with_times, err));
     return sr_audit_page_select(page, search->filters, err);
 }
@@ -219,13 +247,19 @@ static int search_next_page(struct search *search, struct sr_err *err)
 {
     struct sr_audit_page *page = &search->page;
     uint64_t last = 0;
+    /* Without a filter, every block is wanted, and the index cannot help. Its table does not exist
+     * until the first block is flushed. */
     if (search->filters.count > 0 && search->cursor.has_table) {
         SR_TRY(find_page(&search->cursor, MDB_SET_RANGE, search->done + 1, &last, err));
     }
+    /* Return every block if no page covers the next entry. Do the same if the page extends beyond
+     * the search, because emit_selected would not stop at `until`. */
     if (last <= search->done || last > search->until) {
         return emit_all(search, UINT64_MAX, err);
     }
-    /* A page that is partly pruned may have lost the blocks that show its times. */
+    /* A page that is partly pruned may have lost the blocks that show its times. It is scanned
+     * instead, as is one that cannot be read, or that starts after the next entry because its
+     * predecessor is missing. */
     return select_blocks(search, last, &(struct sr_err){0}) != SR_OK ||
                    page->first > search->done + 1 || page->first <= search->cursor.span.base.number
                ? emit_all(search, last, err)
@@ -244,6 +278,8 @@ int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint6
     search.until = until != 0 && until < head ? until : head;
     SR_TRY(sr_audit_seek(&search.cursor, *after, err));
     search.done = search.cursor.at.number;
+    /* The first and the last block are always returned, so the result shows which part was
+     * searched. */
     SR_TRY(emit_all(&search, search.done + 1, err));
     while (search.done < search.until && out->size < SEARCH_BYTES && search.rows < SEARCH_ROWS) {
         SR_TRY(search_next_page(&search, err));

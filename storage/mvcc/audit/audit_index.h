@@ -4,6 +4,12 @@
  * that it flushes, so it is in no snapshot or backup.
  *
  *    audit_index    the page's last entry u64, part u32 -> encrypted header (part 0) or chunk
+ *
+ * The audit log is a hash chain of blocks of numbered entries. The index lets a search read only
+ * the blocks that may match. It consists of immutable pages, each for about a megabyte of
+ * blocks, because one tree would dirty a random LMDB page for each entry. Blocks after the last
+ * complete page are scanned. A page is stored in chunks, so that a search reads only those that
+ * it needs.
  */
 #ifndef SR_STORAGE_MVCC_AUDIT_AUDIT_INDEX_H
 #define SR_STORAGE_MVCC_AUDIT_AUDIT_INDEX_H
@@ -11,18 +17,29 @@
 #include "storage/audit/index.h"
 #include "storage/mvcc/audit/audit_table.h"
 
-/* Flush thread: adds the pages that are complete, after sr_audit_write has written @memtable. */
+/* Flush thread: adds the pages that are complete, after sr_audit_write has written @memtable. That
+ * call creates the table, and counts the bytes that make the next page due. Use the same @txn, so
+ * that no page is committed without its blocks, and abort it after an error. */
 int sr_audit_index_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
                          struct sr_err *err);
 
-/* Authenticates a row, and replaces @plain with its content. SR_CORRUPT. */
+/* Authenticates a row, and replaces @plain with its content. SR_CORRUPT. The scrub needs this,
+ * because a search does not report a corrupt page, and scans its blocks instead. */
 int sr_audit_index_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes key,
                            struct sr_bytes value, struct sr_buf *plain, struct sr_err *err);
 
-/* Like sr_audit_read, but ends with the block of entry @until at the latest (0: the head), and
- * omits blocks that cannot match @filters, if there are any. It keeps the first and the last block,
- * those of sr_audit_page_select_coverage, and the one before each of these or a match. The work of
- * one call is bounded. */
+/* Packs into @out the blocks after entry *@after that may match any of @filters, or all blocks if
+ * there are no filters. The search ends with the block of entry @until (0: the newest entry). One
+ * call does bounded work, so that it does not block its thread. It advances *@after, and the caller
+ * repeats it with an empty @out until the end.
+ *
+ * The reader must still filter the entries, because only whole blocks can be verified, and the
+ * index may select too many. The result also has the first and the last block, which show what was
+ * searched, and the blocks that show what the log has not recorded. Each later block comes with the
+ * preceding entry's block, whose hash verifies it.
+ *
+ * SR_REJECTED: the entries are pruned. SR_LIMIT: retry with a new view. SR_CORRUPT: the log is
+ * corrupt. After an error, *@after is unchanged, and @out may have a partial result. */
 int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
                     uint64_t until, struct sr_buf *out, struct sr_err *err);
 

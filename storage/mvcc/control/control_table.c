@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Queues control rows in the memtable, writes them with its flush, and reads them back.
+ *
+ * A control row is one fact, such as a user, a legal hold, or an erasure, that a restore must
+ * not roll back. Snapshots and backups carry these rows. In LMDB, a row's key is a keyed hash of
+ * its ID, and its value is its revision followed by the encrypted row. The head, in `meta`, has
+ * the log index of the last change and the highest revision, so that a change can be noticed
+ * without reading the table.
  */
 #include "storage/mvcc/control/control_table.h"
 
@@ -17,19 +23,29 @@
 
 /* ---- Apply thread ---- */
 
+/* A change of this index makes a backup due. Other state that changes without a revision, such as
+ * the compression dictionaries, calls this without a row for that effect. */
 void sr_control_note_change(struct sr_store *store)
 {
+    /* applied_index advances only when the entry is published, so the current entry is the next
+     * one. */
     store->apply.control.index = store->apply.applied_index + 1;
 }
 
+/* The row replaces the stored one unconditionally, so that apply need not read the table. A command
+ * is always the newest change, and a merge selects the newer rows beforehand. */
 void sr_control_put(struct sr_store *store, const struct sr_control_row *row)
 {
     struct sr_control_head *head = &store->apply.control;
     sr_control_row_pack(row, &store->active->control_rows);
     sr_control_note_change(store);
+    /* The rows of a snapshot arrive in the order of their IDs, hence the maximum. An incremental
+     * backup skips the table if this is before its start, so a lower value could omit rows. */
     head->revision = row->revision > head->revision ? row->revision : head->revision;
 }
 
+/* After an error, the earlier rows stay queued. The callers are the import of a snapshot and a
+ * restore, which then fail before their store is used. */
 int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct sr_err *err)
 {
     struct sr_control_row row;
@@ -39,6 +55,8 @@ int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct
     return reader->failed ? sr_err_set(err, SR_CORRUPT, "truncated control row") : SR_OK;
 }
 
+/* Other threads call this, so it reads the published copy. `self` lets it lock the mutex of a const
+ * store. */
 uint64_t sr_store_control_index(const struct sr_store *store)
 {
     pthread_mutex_lock(&store->self->mutex);
@@ -56,6 +74,8 @@ static void derive_key(const struct sr_lmdb *lmdb, const uint8_t id[SR_CONTROL_I
 {
     uint8_t input[1 + SR_CONTROL_ID_BYTES];
     memcpy(input + 1, id, SR_CONTROL_ID_BYTES);
+    /* SipHash yields 64 bits. Two hashes make a collision, which would overwrite another row,
+     * negligible. */
     for (size_t half = 0; half < 2; half++) {
         input[0] = (uint8_t)half;
         sr_put_u64(out + 8 * half,
@@ -66,6 +86,8 @@ static void derive_key(const struct sr_lmdb *lmdb, const uint8_t id[SR_CONTROL_I
     }
 }
 
+/* The revision stays unencrypted, so that readers can select rows by it. It is authenticated
+ * together with the key, which is the start of the associated data. */
 static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_control_row *row,
                      struct sr_bytes packed, struct sr_buf *value, struct sr_err *err)
 {
@@ -76,6 +98,7 @@ static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_control
     sr_buf_append_u64(value, (uint64_t)row->revision);
     SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_CONTROL, (struct sr_bytes){aad, sizeof(aad)},
                             packed, value, err));
+    /* The digest reveals a row that is later removed, or replaced by an older one. */
     int code = sr_table_digest_put(&lmdb->digests, SR_DIGEST_CONTROL, txn, lmdb->control,
                                    (MDB_val){KEY_BYTES, aad}, (MDB_val){value->size, value->data});
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a control row", err);
@@ -88,10 +111,13 @@ int sr_control_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
     struct sr_reader reader = sr_reader_of(rows->data, rows->size);
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
     struct sr_control_row row;
+    /* The list is in the order of the changes, so the last row of each ID remains. */
     for (size_t start = 0; sr_control_row_read(&reader, &row); start = reader.offset) {
         struct sr_bytes packed = {rows->data + start, reader.offset - start};
         SR_TRY(write_row(&store->lmdb, txn, &row, packed, &value, err));
     }
+    /* The head can change without a row, through sr_control_note_change. Only this thread writes
+     * `durable`, so reading it needs no mutex. */
     const struct sr_control_head *head = &memtable->state.control;
     if (head->index == store->durable.control.index &&
         head->revision == store->durable.control.revision) {
@@ -112,6 +138,7 @@ int sr_control_head_load(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr
     uint8_t packed[HEAD_BYTES];
     size_t size = 0;
     int status = sr_meta_plaintext_size(decryptor->lmdb, txn, HEAD_NAME, &size, err);
+    /* The head is not written until it first changes. */
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
@@ -125,6 +152,8 @@ int sr_control_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_b
                        struct sr_bytes value, struct sr_buf *out, struct sr_err *err)
 {
     uint8_t aad[KEY_BYTES + REVISION_BYTES];
+    /* Both sizes come from the disk. The copies below must stay in bounds, and the subtractions
+     * must not wrap around. */
     if (key.size != KEY_BYTES || value.size <= REVISION_BYTES + SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "control: invalid size");
     }
@@ -143,6 +172,7 @@ int sr_control_read_holds(struct sr_decryptor *decryptor, MDB_txn *txn, struct s
                           struct sr_err *err)
 {
     SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    /* About one in 256 other rows also starts with this byte. The caller filters them out. */
     uint8_t start[KEY_BYTES] = {HOLD_KEY_START};
     MDB_val key = {sizeof(start), start};
     MDB_val value = {0};
@@ -163,7 +193,9 @@ int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, str
     int code = mdb_cursor_open(view->txn, view->store->lmdb.control, &cursor);
     while (code == 0 && (code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
         /* An incremental backup needs few rows, and the others are not worth decrypting. The scrub
-         * authenticates their revisions. */
+         * authenticates their revisions. A value that is too short is passed on, so that it is
+         * reported as corrupt. Rows at @since itself are included, because a row can change after a
+         * backup without a new revision. */
         if (since <= 0 || value.mv_size < REVISION_BYTES ||
             (int64_t)sr_get_u64(value.mv_data) >= since) {
             SR_TRY(sr_control_decrypt(&view->decryptor, view->txn,
@@ -174,7 +206,8 @@ int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, str
     if (code != MDB_NOTFOUND) {
         return sr_lmdb_failed(code, "read the control rows", err);
     }
-    /* The order of the keys differs between members, and their snapshots must not. */
+    /* The order of the keys differs between members, and their snapshots must not. Each member
+     * hashes with its own key; the merge sorts by ID. */
     sr_control_merge(out);
     return SR_OK;
 }

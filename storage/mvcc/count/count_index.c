@@ -1,10 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the blocks in a sorted array that partitions the key space. A block ends where the next one
+ * Caches the number of keys in blocks of the key space, so that paging through a range need not
+ * scan all of it for each response's count. Readers record what they have scanned, and the apply
+ * thread keeps those counts current. A journal of recent creations and deletions converts
+ * between a current count and that at a reader's revision, as far back as the horizon.
+ * Forgetting a count is always safe, because the reader then scans.
+ *
+ * The blocks are in a sorted array that partitions the key space. A block ends where the next one
  * begins. When the array is full, neighbors are merged in pairs.
  *
  * The journal is a ring of segments, each a list of changes with the newest first. Reusing a
  * segment advances the horizon.
+ *
+ * Names are plaintext keys, so they are kept in arenas that are wiped. An arena can only be
+ * freed as a whole, which is why the journal has segments, and why a merge copies the names that
+ * remain.
  */
 #include "storage/mvcc/count/count_index.h"
 
@@ -15,9 +25,13 @@
 #include "proto/limits.h"
 #include "storage/mvcc/memtable/memtable_arena.h"
 
-#define UNKNOWN          INT64_C(-1)
+#define UNKNOWN INT64_C(-1)
+/* A full journal forgets one segment, and so keeps seven eighths of its changes for the reads in
+ * progress. */
 #define JOURNAL_SEGMENTS 8
-/* Limits, as multiples of the initial number of keys in a block. */
+/* Limits, as multiples of the initial number of keys in a block. For 256 keys, they permit 32,768
+ * blocks, 2 MiB of names, and a journal of 1.75 MiB. Beyond them, blocks are merged and the oldest
+ * changes are forgotten. */
 #define BLOCKS_MAX        128
 #define NAME_BYTES_MAX    8192
 #define SEGMENT_BYTES_MAX 896
@@ -71,6 +85,7 @@ struct sr_count_index *sr_count_index_new(int64_t revision, size_t block_keys)
     index->blocks = sr_alloc((BLOCKS_MAX * index->scale + 2) * sizeof(*index->blocks));
     index->blocks[0] = (struct block){.begin = SR_SMALLEST_KEY, .count = UNKNOWN};
     index->block_count = 1;
+    /* The journal starts empty, so it cannot convert the counts of earlier revisions. */
     index->horizon = revision;
     return index;
 }
@@ -91,6 +106,8 @@ void sr_count_index_free(struct sr_count_index *index)
 
 /* ---- The journal ---- */
 
+/* The horizon never moves back. An erasure may have moved it beyond the segment that is dropped
+ * next. */
 static void advance_horizon(struct sr_count_index *index, int64_t revision)
 {
     index->horizon = revision > index->horizon ? revision : index->horizon;
@@ -105,6 +122,8 @@ static void journal_add(struct sr_count_index *index, struct sr_bytes key, int64
         index->newest_segment = (index->newest_segment + 1) % JOURNAL_SEGMENTS;
         segment = &index->journal[index->newest_segment];
         if (segment->newest != NULL) {
+            /* A count at some revision needs only the later changes, so this revision itself
+             * stays usable. */
             advance_horizon(index, segment->newest->revision);
         }
         sr_plain_close(&segment->arena);
@@ -177,12 +196,14 @@ static size_t split_at(struct sr_count_index *index, struct sr_bytes key)
         return at;
     }
     memmove(block + 1, block, (index->block_count++ - at) * sizeof(*block));
+    /* It is not known how the keys divide between the halves. */
     block[0].count = block[1].count = UNKNOWN;
     block[1].begin = copy_name(&index->names, key);
     return at + 1;
 }
 
-/* Halves the number of blocks, and makes new blocks as large as the average one. */
+/* Halves the number of blocks, and makes new blocks as large as the average one. Scans would
+ * otherwise keep adding small blocks, and soon force the next merge. */
 static void merge_pairs(struct sr_count_index *index)
 {
     struct sr_plain_arena names = {0};
@@ -205,12 +226,15 @@ static void merge_pairs(struct sr_count_index *index)
     index->names = names;
     index->block_count = merged;
     keys /= merged > 0 ? merged : 1;
+    /* Unknown blocks count as empty, so the average can be too low. The initial size is the
+     * floor. */
     index->block_keys = keys > index->scale ? keys : index->scale;
 }
 
 void sr_count_index_apply(struct sr_count_index *index, struct sr_bytes key,
                           const struct sr_version *version)
 {
+    /* Version 1 creates a key. An update changes no count, and needs no lock. */
     int32_t delta = version->tombstone ? -1 : version->version == 1;
 
     if (delta == 0) {
@@ -220,10 +244,15 @@ void sr_count_index_apply(struct sr_count_index *index, struct sr_bytes key,
     struct block *block = &index->blocks[find_block(index, key)];
     block->count += block->count == UNKNOWN ? 0 : delta;
     block->changed = version->mod_revision;
+    /* This is needed even for an unknown block, which a scan at an earlier revision may be
+     * measuring. */
     journal_add(index, key, version->mod_revision, delta);
     pthread_mutex_unlock(&index->mutex);
 }
 
+/* An erasure removes keys from earlier revisions too. Undoing its deletions through the journal
+ * would count them again. The counts themselves stay valid: a block that had such a key at an
+ * earlier revision has changed since, and is now scanned for that revision. */
 void sr_count_index_advance(struct sr_count_index *index, int64_t revision)
 {
     pthread_mutex_lock(&index->mutex);
@@ -245,12 +274,15 @@ bool sr_count_index_sum(struct sr_count_index *index, const struct sr_interval *
 
     pthread_mutex_lock(&index->mutex);
     size_t first = find_block(index, interval->begin);
+    /* Only whole blocks can be summed: none if the interval starts inside a block, and never the
+     * one that contains its end. */
     size_t limit = !sr_bytes_equal(index->blocks[first].begin, interval->begin) ? first
                    : sr_bytes_equal(interval->end, SR_NO_END)                   ? index->block_count
                                                               : find_block(index, interval->end);
     size_t at = first;
     for (; at < limit; at++) {
         const struct block *block = &index->blocks[at];
+        /* A block that has not changed since @revision is usable even before the horizon. */
         if (block->count == UNKNOWN || (block->changed > revision && revision < index->horizon)) {
             break;
         }
@@ -261,8 +293,11 @@ bool sr_count_index_sum(struct sr_count_index *index, const struct sr_interval *
         struct sr_interval summed = {interval->begin, bound_at(index, at)};
         struct effect effect =
             has_changed ? effect_after(index, &summed, revision) : (struct effect){0};
+        /* The blocks have current counts, so undo the changes after @revision. */
         *count -= effect.delta;
         set_buf(ret_end, summed.end);
+        /* The budget bounds how long one batch of a read occupies its thread. Summing is much
+         * cheaper than scanning, but can visit the entire journal. */
         sr_work_spend(work, 1 + (at - first + effect.visits) / VISITS_PER_KEY);
     }
     pthread_mutex_unlock(&index->mutex);
@@ -289,12 +324,17 @@ static void record(struct sr_count_index *index, const struct sr_interval *inter
                                                           : split_at(index, interval->end);
     struct block *block = &index->blocks[at];
 
-    /* Another scan may have split the interval in the meantime. Its blocks are as good. */
+    /* Another scan may have split the interval in the meantime. The count cannot be divided among
+     * the parts, so it is dropped. A count that is already known is current, and needs no
+     * replacement. */
     if (end == at + 1 && block->count == UNKNOWN) {
         struct effect effect = effect_after(index, interval, revision);
         block->count = count + effect.delta;
+        /* This is at least @revision, because the scan shows nothing about earlier revisions. */
         block->changed = effect.changed;
     }
+    /* One merge may not suffice, because the names that remain may be the long ones. A single block
+     * cannot be merged further. */
     while (index->block_count > 1 &&
            (index->block_count > BLOCKS_MAX * index->scale ||
             sr_plain_bytes(&index->names) > NAME_BYTES_MAX * index->scale)) {
@@ -306,6 +346,9 @@ void sr_count_index_record(struct sr_count_index *index, const struct sr_interva
                            int64_t revision, int64_t count)
 {
     pthread_mutex_lock(&index->mutex);
+    /* A count from before the horizon cannot be brought up to date. A bound can be a key plus a
+     * zero byte, which is the position after that key. Longer ones come only from requests, and are
+     * not stored. */
     if (revision >= index->horizon && interval->begin.size <= SR_KEY_BYTES_MAX + 1 &&
         interval->end.size <= SR_KEY_BYTES_MAX + 1) {
         record(index, interval, revision, count);

@@ -2,6 +2,15 @@
  *
  * Stores and looks up deduplicated results: in the ring (request_ring.h) until they are flushed,
  * then in the `request` table.
+ *
+ * A client that gets no response retries its write with the same request ID, and must get the
+ * first result instead of a second execution. Each ID gets a name (a hash) and the next number.
+ * The ring, in memory, maps the names of all retained IDs to their numbers, so a new ID needs no
+ * disk access.
+ *
+ * Numbers are consecutive, and expire oldest first by a replicated clock. All members must
+ * retain exactly the same IDs, or only some would execute a retry. The apply thread owns the
+ * ring; the flush thread only sees each memtable's list of results.
  */
 #include "storage/mvcc/dedup/request_ids.h"
 
@@ -14,7 +23,9 @@
 #include "storage/mvcc/dedup/request_record.h"
 #include "storage/mvcc/dedup/request_ring.h"
 
-/* Maximum number of expired results deleted per transaction. */
+/* Maximum number of expired results deleted per transaction. This bounds a flush when many expire
+ * at once. Later flushes delete the rest. Those rows are harmless, because lookups go through the
+ * ring, and startup skips them. */
 #define REMOVED_MAX 100000
 
 void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
@@ -27,16 +38,22 @@ void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
     }
 }
 
+/* Apply rejects new IDs while this is true. Evicting an ID early instead would let another client's
+ * retry be executed twice. */
 bool sr_requests_are_full(const struct sr_store *store)
 {
     return sr_requests_count(store) >= store->options.timed_requests_max;
 }
 
+/* The entries of a snapshot keep their numbers, because the replicated clock expires them by
+ * number. So the ring must start where that clock does. */
 void sr_requests_start(struct sr_store *store)
 {
     sr_request_ring_start(store->requests, store->apply.requests.first);
 }
 
+/* A result may contain records, so the name includes the caller: its certificate's name (the
+ * actor) and its user. The operation is included so that a result always has the expected type. */
 int sr_request_name(const Strongroom__Command *command, const char *user,
                     struct sr_request_name *ret, struct sr_err *err)
 {
@@ -46,6 +63,7 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
     sr_buf_append(&text, command->request_id.data, SR_REQUEST_ID_BYTES);
     sr_buf_append(&text, command->actor, strnlen(command->actor, SR_ACTOR_BYTES_MAX));
     if (*user != 0) {
+        /* Without a separator, different pairs of actor and user could yield the same text. */
         sr_buf_append_u8(&text, 0);
         sr_buf_append(&text, user, strlen(user));
     }
@@ -55,16 +73,22 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
     if (!is_hashed) {
         return sr_err_set(err, SR_CRYPTO, "request id: SHA-256 failed");
     }
+    /* Millions of names stay in memory, so only 128 bits are kept. That still makes it infeasible
+     * to match the name of another caller's request. */
     memcpy(ret->bytes, digest, sizeof(ret->bytes));
     return SR_OK;
 }
 
 static void copy_result(const struct sr_dedup_entry *item, uint64_t digest, struct sr_outcome *ret)
 {
+    /* This is another request under the same ID. Returning the stored result would acknowledge a
+     * write that never happened. */
     if (item->digest != digest) {
         ret->error = SR_API_REQUEST_ID_REUSED;
         return;
     }
+    /* An empty body would pass for a real response. This error shows the client that the request
+     * was executed, but that its response is not available. */
     ret->error = item->without_body ? SR_API_RESULT_NOT_STORED : item->error;
     ret->revision = item->revision;
     sr_buf_append(&ret->body, item->body, item->size);
@@ -89,6 +113,8 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
         code = mdb_get(txn, store->lmdb.request, &key, &value);
     }
     if (code == MDB_NOTFOUND) {
+        /* The ring has this ID, so the request was executed. SR_NOT_FOUND would make this member
+         * execute it again. */
         return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is missing",
                           (unsigned long long)number);
     }
@@ -96,6 +122,8 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
         return sr_lmdb_failed(code, "read deduplication entry", err);
     }
     SR_TRY(sr_request_record_decrypt(&decryptor, txn, &key, &value, &item, err));
+    /* Decryption proves only that the row was written under this number. If it disagrees with the
+     * ring, returning it could reveal another caller's records. */
     if (memcmp(&item->name, name, sizeof(*name)) != 0) {
         return sr_err_set(err, SR_CORRUPT,
                           "deduplication entry %llu belongs to a different request",
@@ -109,6 +137,8 @@ int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
                      struct sr_outcome *ret, struct sr_err *err)
 {
     struct sr_requests *requests = store->requests;
+    /* The flush thread cannot free the results in the ring, so each lookup and addition does. They
+     * would otherwise stay in memory until they expire. */
     sr_request_ring_drop_durable(requests);
     const struct sr_dedup_entry *unflushed = NULL;
     uint64_t number = 0;
@@ -131,6 +161,8 @@ static void add_to_table(struct sr_memtable *active, struct sr_dedup_entry *item
         active->dedup_last->next = item;
     }
     active->dedup_last = item;
+    /* This counts toward the memtable's size limit, because a result stays in memory until a
+     * flush. */
     active->dedup_bytes += sizeof(*item) + item->size;
 }
 
@@ -138,6 +170,7 @@ void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
                      const struct sr_outcome *outcome, bool without_body)
 {
     struct sr_requests *requests = store->requests;
+    /* The ID of a large result is still stored, so that a retry is not executed again. */
     if (outcome->body.size > SR_DEDUP_RESULT_BYTES_MAX) {
         without_body = true;
     }
@@ -150,6 +183,7 @@ void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
                                     .revision = outcome->revision,
                                     .without_body = without_body,
                                     .size = size};
+    /* One reference is the ring's, and the other is that of the memtable's list. */
     atomic_init(&item->references, 2);
     atomic_init(&item->durable, false);
     if (size > 0) {
@@ -164,6 +198,8 @@ int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from
                        struct sr_err *err)
 {
     struct sr_requests *requests = store->requests;
+    /* The ring requires consecutive numbers and unique names. This entry comes from a snapshot,
+     * so a violation must be an error instead of an abort. */
     if (from->number != requests->next || sr_request_ring_has(requests, &from->name)) {
         return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
                           (unsigned long long)from->number);
@@ -178,6 +214,8 @@ int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from
     return SR_OK;
 }
 
+/* This is for incremental backups. The restored state may already have the entry, and numbers
+ * its entries by itself. */
 int sr_requests_install(struct sr_store *store, const struct sr_dedup_entry *from,
                         struct sr_err *err)
 {
@@ -219,6 +257,8 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
     for (; code == 0; code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
         SR_AUTO_PTR(sr_free) struct sr_dedup_entry *item = NULL;
         SR_TRY(sr_request_record_decrypt(decryptor, txn, &key, &value, &item, err));
+        /* A gap means that an ID is lost, and a duplicate name would abort in the ring. Only the
+         * name is kept, because a retry can read the result from LMDB. */
         if (item->number == requests->next && !sr_request_ring_has(requests, &item->name)) {
             sr_request_ring_add(requests, store->options.timed_requests_max, &item->name, NULL);
         } else {
@@ -245,6 +285,8 @@ static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first, 
         if (code != 0 || key.mv_size != SR_REQUEST_KEY_BYTES || sr_get_u64(key.mv_data) >= first) {
             break;
         }
+        /* The digest authenticates which rows exist. Without this update, its next check would
+         * report the removal as corruption. */
         sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_REQUEST, key);
         code = mdb_cursor_del(cursor, 0);
     }
@@ -254,7 +296,8 @@ static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first, 
                : sr_lmdb_failed(code, "remove expired deduplication entries", err);
 }
 
-/* The clock is stored with the ids that it belongs to. */
+/* The clock is stored in the same transaction as the IDs. After a restart, this node thus
+ * expires them at the same log entries as the other members. */
 static int write_clock(struct sr_store *store, MDB_txn *txn, const struct sr_request_clock *clock,
                        struct sr_err *err)
 {
@@ -282,6 +325,7 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entr
         }
     }
     SR_TRY(write_clock(store, txn, clock, err));
+    /* A snapshot that is being read may still need entries that have expired since it began. */
     return may_remove ? remove_expired(store, txn, clock->first, err) : SR_OK;
 }
 
@@ -289,6 +333,9 @@ void sr_requests_release(struct sr_dedup_entry *list)
 {
     while (list != NULL) {
         struct sr_dedup_entry *next = list->next;
+        /* This thread must not touch the ring. The flag lets the apply thread drop its reference,
+         * and guarantees that a transaction that it begins afterward sees the row. Closing the
+         * store also releases lists that were never flushed, but no lookup follows then. */
         atomic_store_explicit(&list->durable, true, memory_order_release);
         sr_dedup_entry_unref(list);
         list = next;

@@ -2,6 +2,17 @@
  *
  * Reads, writes, and destroys subject key files. Each file has its own key, is bound to its
  * number, and is never changed.
+ *
+ * A subject is a person whose records are encrypted with one key, and an erasure destroys that
+ * key. The keys cannot be in LMDB, which leaves deleted data in free pages. So each part of
+ * their table (a head, and pages of rows) has a file, and LMDB only lists the current file
+ * numbers. The flush thread takes these steps:
+ *
+ *    1. It writes and syncs a new file for each changed part, and syncs the directory.
+ *    2. It commits the new list.
+ *    3. It overwrites and removes all unlisted files, and then wipes the erased keys in memory.
+ *
+ * After a crash at any step, all listed files exist. A missing one is therefore corruption.
  */
 #include "storage/mvcc/erasure/subject_file.h"
 
@@ -29,7 +40,8 @@
 #define HEADER_BYTES   (4 + SR_SALT_BYTES)
 #define OVERHEAD_BYTES (HEADER_BYTES + SR_AEAD_TAG_BYTES)
 
-/* A file is read only at startup, so it is rewritten daily to limit latent corruption. */
+/* A file is read only at startup, so a flush rewrites it once it is a day old, to limit latent
+ * corruption. */
 #define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
 
 struct sr_subject_file {
@@ -39,6 +51,7 @@ struct sr_subject_file {
     uint64_t used_ns; /* when it was written or loaded */
 };
 
+/* The epoch is 0 until the table of subjects exists. */
 static uint32_t count_of(const struct sr_subject_files *files)
 {
     return files->point.epoch == 0 ? 0 : 1 + sr_subjects_pages(files->point);
@@ -61,7 +74,9 @@ static int open_file(const struct sr_store *store, uint64_t number, int flags, i
                : sr_err_errno(err, errno == ENOENT ? SR_CORRUPT : SR_IO, errno, "open %s", path);
 }
 
-/* Encrypts or decrypts the @content of the file @number in place. */
+/* Encrypts or decrypts the @content of the file @number in place. The key comes from the file's
+ * random salt and encrypts only once, so the nonce can be constant. The number is authenticated,
+ * so a file with another number, which could have an erased key, cannot take this one's place. */
 static int crypt_file(const struct sr_store *store, uint64_t number, struct sr_buf *content,
                       bool encrypts, struct sr_err *err)
 {
@@ -72,6 +87,8 @@ static int crypt_file(const struct sr_store *store, uint64_t number, struct sr_b
     int status = sr_keyring_derive(store->options.keyring, sr_get_u32(content->data), NAME,
                                    content->data + 4, SR_SALT_BYTES, key, err);
     if (status != SR_OK) {
+        /* The ID comes from the header, which is not authenticated yet. An unknown one is thus
+         * reported like any other corruption of the file. */
         return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "unknown data key") : status;
     }
     SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
@@ -97,6 +114,8 @@ int sr_subject_files_find(struct sr_decryptor *decryptor, MDB_txn *txn,
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     size_t size;
     int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
+    /* No list is stored until the table of subjects exists. For the same reason, a stored list
+     * never has the epoch 0. */
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
@@ -127,6 +146,8 @@ static int read_file(struct sr_store *store, struct sr_subject_file *file, struc
         return sr_err_errno(err, SR_IO, errno, "stat");
     }
     size_t size = (size_t)info.st_size;
+    /* The size is not authenticated yet. It decides an allocation, and crypt_file subtracts the
+     * overhead from it. */
     if (size <= OVERHEAD_BYTES || size > OVERHEAD_BYTES + SR_SUBJECT_PAGE_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "invalid size");
     }
@@ -149,8 +170,12 @@ int sr_subject_files_load(struct sr_store *store, MDB_txn *txn, struct sr_err *e
     for (uint32_t part = 0; part < count_of(files); part++) {
         struct sr_subject_file *file = &files->list[part];
         SR_TRY_PREFIX(read_file(store, file, err), err, SR_FILE_SUBJECTS ".%" PRIu64, file->number);
+        /* The list does not store the versions. Without them, the next flush would rewrite
+         * unchanged parts. */
         SR_TRY(sr_subjects_part_version(store->subjects, files->point, part, &file->version, err));
     }
+    /* Each file is authenticated separately. This checks that together they have as many rows as
+     * the list records, because a missing key would make its records unreadable. */
     if (sr_subjects_point(store->subjects).rows != files->point.rows) {
         return sr_err_set(err, SR_CORRUPT, "subject keys are missing");
     }
@@ -166,12 +191,15 @@ static int write_file(struct sr_store *store, struct sr_subject_files *files, ui
     SR_AUTO(sr_buf_wipe) struct sr_buf content = {0};
     SR_AUTO(sr_fd_close) int fd = -1;
     file->number = ++files->last_number;
+    /* The ID lets the file be read after another data key has become the active one. */
     sr_buf_append_u32(&content, sr_keyring_active_id(store->options.keyring));
     sr_random_bytes(sr_buf_extend(&content, SR_SALT_BYTES), SR_SALT_BYTES);
     SR_TRY(sr_subjects_pack(store->subjects, files->point, part, &content, err));
     (void)sr_buf_extend(&content, SR_AEAD_TAG_BYTES);
     SR_TRY(crypt_file(store, file->number, &content, true, err));
     SR_TRY(sr_store_verify_file(store, err)); /* another volume may be mounted there now */
+    /* A failed flush may have left a file with this number. No list names it, so it can be
+     * replaced. */
     SR_TRY(open_file(store, file->number, O_WRONLY | O_CREAT | O_TRUNC, &fd, err));
     int code = sr_file_pwrite(fd, content.data, content.size, 0);
     if (code != 0) {
@@ -182,7 +210,10 @@ static int write_file(struct sr_store *store, struct sr_subject_files *files, ui
     return fdatasync(fd) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "sync");
 }
 
-/* Whether the current file of @part can stay in @next. A flush rewrites at most one for its age. */
+/* Whether the current file of @part can stay in @next. Its age counts only if this flush has
+ * written no file yet, which last_number shows. Otherwise one flush would rewrite all files a day
+ * after startup. A file that is missing or has the wrong size is written again while the keys are
+ * still in memory. */
 static bool can_keep(const struct sr_store *store, const struct sr_subject_files *next,
                      uint32_t part)
 {
@@ -208,6 +239,8 @@ static int write_list(struct sr_store *store, MDB_txn *txn, const struct sr_subj
     for (uint32_t part = 0; part < count_of(files); part++) {
         sr_buf_append_u64(&packed, files->list[part].number);
     }
+    /* The flag makes a version without subject keys reject the database, whose values it could not
+     * decrypt. */
     SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err));
     return sr_meta_put_encrypted(&store->lmdb, txn, NAME, sr_buf_bytes(&packed), err);
 }
@@ -228,10 +261,12 @@ int sr_subject_files_write(struct sr_store *store, MDB_txn *txn, struct sr_subje
                           ret->last_number);
         }
     }
+    /* Nothing has changed, so this flush needs neither the syncs nor another cleanup. */
     if (ret->last_number == old->last_number && memcmp(&point, &old->point, sizeof(point)) == 0) {
         ret->are_others_removed = old->are_others_removed;
         return SR_OK;
     }
+    /* The names of the new files must be durable before the list is. */
     SR_TRY(sr_file_sync_dir(store->dir, err));
     return write_list(store, txn, ret, err);
 }
@@ -263,7 +298,8 @@ static int compare_numbers(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-/* Whether @name is a subject key file whose number is not among the @count sorted ones in @kept. */
+/* Whether @name is a subject key file whose number is not among the @count sorted ones in @kept. A
+ * name with text after the number counts too, because no list can refer to it. */
 static bool is_other(const char *name, const uint64_t *kept, size_t count)
 {
     static const char prefix[] = SR_FILE_SUBJECTS ".";
@@ -275,7 +311,8 @@ static bool is_other(const char *name, const uint64_t *kept, size_t count)
     return *end != 0 || bsearch(&number, kept, count, sizeof(*kept), compare_numbers) == NULL;
 }
 
-/* Shreds each subject key file in the directory @path except @files. */
+/* Shreds each subject key file in the directory @path except @files. Listing the directory also
+ * finds those that a crash has left. */
 static int shred_others(const char *path, const struct sr_subject_files *files, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) uint64_t *kept = sr_calloc(count_of(files), sizeof(*kept));
@@ -292,16 +329,20 @@ static int shred_others(const char *path, const struct sr_subject_files *files, 
             SR_TRY(shred(dir.fd, name, err));
         }
     }
+    /* Otherwise a power failure could bring back a file with an erased key. */
     return sr_file_sync_dir(path, err);
 }
 
 int sr_subject_files_cleanup(struct sr_store *store, struct sr_err *err)
 {
     struct sr_subject_files *files = &store->subject_files;
+    /* Startup and every flush call this, so are_others_removed saves the syncs while the list is
+     * unchanged. After an error it stays false, and the next call repeats all steps. */
     if (files->point.epoch == 0 || files->are_others_removed || store->options.is_read_only) {
         return SR_OK;
     }
-    /* A killed process may have left a commit that is visible but not durable. */
+    /* A killed process may have left a commit that is visible but not durable. A power failure
+     * would then restore the previous list, whose files are about to be destroyed. */
     int code = mdb_env_sync(store->lmdb.env, 1);
     if (code != 0) {
         return sr_lmdb_failed(code, "sync", err);
@@ -309,6 +350,8 @@ int sr_subject_files_cleanup(struct sr_store *store, struct sr_err *err)
     SR_TRY(sr_store_verify_file(store, err)); /* never destroy the keys of another database */
     SR_TRY(shred_others(store->dir, files, err));
     files->are_others_removed = true;
+    /* This comes last, because the node may confirm an erasure once the table reports its key as
+     * destroyed. By then, no file may have the key. */
     sr_subjects_destroy(store->subjects, files->point);
     return SR_OK;
 }

@@ -8,6 +8,14 @@
  *
  * So the search for the holds on a key does not depend on the number of cases. struct sr_hold_set
  * is never defined: a set is the root of the tree of subjects.
+ *
+ * A legal hold blocks the erasure of a subject (a key prefix) and the removal of its history, on
+ * behalf of a case. A treap is a search tree that is balanced by random priorities. These are
+ * immutable: a change copies one path and shares the rest, so other threads can keep using an
+ * earlier set.
+ *
+ * The shape of a tree differs between members. No result may depend on it, or they would
+ * disagree on what to compact or erase.
  */
 #include "storage/mvcc/history/hold_set.h"
 
@@ -31,6 +39,7 @@ struct element {
     char strings[];
 };
 
+/* The extremes let a search skip subtrees, or stop, when no hold can match. */
 struct subtree_summary {
     struct sr_hold_summary totals;
     int64_t revision_max;
@@ -40,12 +49,15 @@ struct subtree_summary {
 
 /* ---- Elements ---- */
 
+/* Every member keeps all holds in memory, so their total cost is limited. The overhead is a
+ * constant, and not a sizeof, so all members reject the same hold. */
 size_t sr_hold_cost(const Strongroom__V1__LegalHold *hold)
 {
     return SR_HOLD_OVERHEAD_BYTES + hold->subject.len + strlen(hold->reason) +
            strlen(hold->requester) + strlen(hold->case_name);
 }
 
+/* The policy record stores the combined digest, which reveals a lost or changed hold at startup. */
 static uint64_t digest_of(const Strongroom__V1__LegalHold *hold)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
@@ -65,6 +77,7 @@ static struct element *element_new(const Strongroom__V1__LegalHold *from)
     Strongroom__V1__LegalHold *hold = &element->hold;
     atomic_init(&element->references, 0);
     *hold = *from;
+    /* The copy outlives @from, so it must keep no pointer into it. */
     hold->base.n_unknown_fields = 0;
     hold->base.unknown_fields = NULL;
     hold->reason = memcpy(element->strings, from->reason, reason_size);
@@ -99,6 +112,7 @@ static void summarize_child(struct subtree_summary *summary, const struct subtre
 {
     summary->totals.count += child->totals.count;
     summary->totals.cost += child->totals.cost;
+    /* XOR makes the digest independent of the shape of the tree. */
     summary->totals.digest ^= child->totals.digest;
     if (child->revision_max > summary->revision_max) {
         summary->revision_max = child->revision_max;
@@ -192,6 +206,8 @@ static void replace(struct sr_hold_set **set, struct sr_bytes subject, const cha
         const struct element *kept = cases->element;
         subject = sr_bytes_from(kept->hold.subject);
     }
+    /* Without any case left, `cases` is NULL, which removes the subject. The old set is released
+     * last, because the arguments may point into one of its holds. */
     *set = (struct sr_hold_set *)sr_treap_with(&tree_type, before, subject, cases);
     sr_treap_unref(&cases_type, cases);
     sr_treap_unref(&tree_type, before);
@@ -226,7 +242,8 @@ struct sr_hold_summary sr_hold_set_summary(const struct sr_hold_set *set)
     return summary != NULL ? summary->totals : (struct sr_hold_summary){0};
 }
 
-/* The root would not do: the shape of a tree differs between members. @cases may be NULL. */
+/* Returns the hold with the smallest case name, or NULL if @cases is NULL. The root would be
+ * cheaper, but is not the same on all members. */
 static const Strongroom__V1__LegalHold *first_case(const struct sr_treap *cases)
 {
     while (cases != NULL && cases->children[0] != NULL) {
@@ -267,7 +284,8 @@ static size_t common_size(struct sr_bytes a, struct sr_bytes b)
 
 /* If holds are nested, the outer one need not be on the path to @key. One descent would then find
  * it on some members only. But each subject that is a prefix of @key is also a prefix of the last
- * subject up to @key, so the search continues with what those two have in common. */
+ * subject up to @key, so the search continues with what those two have in common. Each round that
+ * does not return shortens @key, so the loop ends. */
 const Strongroom__V1__LegalHold *sr_hold_of(const struct sr_hold_set *set, struct sr_bytes key)
 {
     const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
@@ -293,15 +311,18 @@ const Strongroom__V1__LegalHold *sr_hold_next_covering(const struct sr_hold_set 
     if (next != NULL || subject.size == 0) {
         return next;
     }
+    /* Without its last byte, the subject matches only the holds on shorter prefixes. */
     return sr_hold_of(set, (struct sr_bytes){subject.data, subject.size - 1});
 }
 
+/* All longer subjects with this prefix sort directly after it, so the first one decides. */
 bool sr_hold_set_has_within(const struct sr_hold_set *set, struct sr_bytes prefix)
 {
     const Strongroom__V1__LegalHold *next = sr_hold_set_after(set, prefix);
     return next != NULL && common_size(prefix, sr_bytes_from(next->subject)) == prefix.size;
 }
 
+/* An erasure destroys the encryption key of the entire subject, so a hold on any part blocks it. */
 bool sr_hold_set_protects(const struct sr_hold_set *set, struct sr_bytes subject)
 {
     return sr_hold_of(set, subject) != NULL || sr_hold_set_has_within(set, subject);
@@ -325,12 +346,16 @@ static void subtract_cases(const struct sr_treap *node, const struct sr_treap *o
     const struct element *element = node->element;
     const struct element *other_element = match != NULL ? match->element : NULL;
     subtract_cases(node->children[0], other, visit, arg);
+    /* Sets that were built separately, as in a restore, have equal holds at different addresses. So
+     * the digests are compared. */
     if (other_element == NULL || other_element->digest != element->digest) {
         visit(arg, &element->hold);
     }
     subtract_cases(node->children[1], other, visit, arg);
 }
 
+/* The flush finds released holds this way, so that compaction can return to their history. Skipping
+ * shared subtrees keeps a few changes cheap in a large set. */
 void sr_hold_set_subtract(const struct sr_hold_set *set, const struct sr_hold_set *other,
                           void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold),
                           void *arg)
@@ -353,6 +378,8 @@ static const struct subtree_summary *root_summary(const struct sr_hold_set *set)
     return (const void *)cases->summary;
 }
 
+/* A read as of @time_ms needs the revisions from which the holds of that time retain history,
+ * because compaction may have removed the events that would date those revisions. */
 int64_t sr_hold_set_latest_by(const struct sr_hold_set *set, uint64_t time_ms, int64_t revision)
 {
     const struct subtree_summary *summary = sr_treap_summary(tree_of(set));
@@ -363,10 +390,14 @@ int64_t sr_hold_set_latest_by(const struct sr_hold_set *set, uint64_t time_ms, i
     if (root->time_ms_min <= time_ms && root->revision_max > revision) {
         revision = root->revision_max;
     }
+    /* The tree is not ordered by revision or time, so both sides are searched. Their order does not
+     * affect the result. */
     revision = sr_hold_set_latest_by(child_of(set, 1), time_ms, revision);
     return sr_hold_set_latest_by(child_of(set, 0), time_ms, revision);
 }
 
+/* If this is true, a pattern that retains @keys from @revision must outlast its removal from the
+ * policy. The hold alone retains less, so the held keys would lose history. */
 bool sr_hold_set_overlaps(const struct sr_hold_set *set, struct sr_bytes keys, int64_t revision)
 {
     const struct subtree_summary *summary = sr_treap_summary(tree_of(set));

@@ -3,6 +3,12 @@
  * Maintains and searches the `attached` table. A row's key is the lease ID and the encrypted key
  * name. Its value is an encrypted empty string, which authenticates the row, preceded by the links
  * of a long key.
+ *
+ * The table finds the keys that must be deleted when a lease ends. It is current as of the last
+ * flush, and the memtables list the keys that were attached since. Both only yield candidates,
+ * because a later version may have detached a key. The links are the leading parts of a name
+ * that is too long for LMDB, and are needed to decrypt it. Every write also updates the table's
+ * digest, which reveals a row that was removed from the file.
  */
 #include "storage/mvcc/lease/lease_keys.h"
 
@@ -32,6 +38,8 @@ static bool has_lease_id(const MDB_val *row, const uint8_t id[ID_BYTES])
 
 /* ---- Writing ---- */
 
+/* A revocation calls this, although it also deletes the keys. The ID can be granted again, and no
+ * stale row may outlive its lease. */
 int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_err *err)
 {
     uint8_t prefix[ID_BYTES];
@@ -39,12 +47,15 @@ int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_
     MDB_cursor *cursor = NULL;
     int code = mdb_cursor_open(txn, lmdb->attached, &cursor);
     while (code == 0) {
+        /* Seek again for each row, instead of relying on the cursor's position after a deletion. */
         MDB_val row = {sizeof(prefix), prefix};
         MDB_val value = {0};
         code = mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE);
         if (code != 0 || !has_lease_id(&row, prefix)) {
             break;
         }
+        /* This comes first, because `row` points into the page that the deletion changes. If the
+         * transaction fails, the flush restores the digests. */
         sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, row);
         code = mdb_cursor_del(cursor, 0);
     }
@@ -92,6 +103,8 @@ int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtab
          entry = sr_memtable_log_next(entry)) {
         int64_t before = entry->lease_before;
         int64_t now = entry->version.lease;
+        /* An update that keeps its lease keeps its row. The import of a snapshot also sets both
+         * to the same value for an old version whose lease is gone, so that it gets no row. */
         if (before == now) {
             continue;
         }
@@ -107,11 +120,14 @@ int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtab
 
 /* ---- Reading ---- */
 
-/* Adds @name if its newest version is attached to the lease. */
+/* Adds @name if its newest version is attached to the lease. A listing for a client sets
+ * omits_hidden, because even a key's name would reveal a hidden person. */
 static int add_name(struct sr_lease_search *search, struct sr_view *view, struct sr_bytes name,
                     struct sr_err *err)
 {
     struct sr_version version = {0};
+    /* This also finds the keys of a person whose erasure is pending. They are hidden from
+     * clients, but must still be deleted with their lease. */
     int status = sr_view_get_any(view, name, INT64_MAX, &version, err);
     if (status == SR_OK && !version.tombstone && version.lease == search->lease &&
         !(search->omits_hidden && sr_view_hides(view, name) != NULL)) {
@@ -142,6 +158,8 @@ static int visit_row(struct sr_lease_search *search, struct sr_view *view, const
 {
     struct sr_bytes row_key = {row->mv_data, row->mv_size};
     uint8_t nothing[1];
+    /* The value must be whole links and one encrypted empty string. Neither size is authenticated
+     * yet, and the buffers below rely on both. */
     if (row->mv_size > ROW_BYTES_MAX ||
         value->mv_size % SR_LINK_BYTES != SR_ENCRYPTED_OVERHEAD_BYTES) {
         (void)sr_err_set(&view->err, SR_CORRUPT, "lease attachment: invalid size");
@@ -154,6 +172,8 @@ static int visit_row(struct sr_lease_search *search, struct sr_view *view, const
     if (status != SR_OK) {
         return sr_view_failed(view, err);
     }
+    /* The next batch has another view, and so cannot reuse the cursor. It resumes after the
+     * encrypted name, because that is the order of the rows. */
     search->last_size = row_key.size - ID_BYTES;
     memcpy(search->last, row_key.data + ID_BYTES, search->last_size);
     if (sr_name_decrypt(view->store->lmdb.codec, links,
@@ -183,6 +203,7 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
         if (seen >= max) {
             return SR_AGAIN;
         }
+        /* A long key takes more work, so each of its links counts as a row. */
         seen += value.mv_size / SR_LINK_BYTES;
         SR_TRY(visit_row(search, view, &row, &value, err));
         code = mdb_cursor_get(cursor, &row, &value, MDB_NEXT);
@@ -200,9 +221,14 @@ int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, s
     if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
+    /* The memtables are searched first. If they came last, a flush between two batches could
+     * move a key to a part of the table that was already read. They are searched only once, so a
+     * key that is attached after the first batch may be missed. A revocation needs all keys, and so
+     * searches in a single batch. */
     int status = search->started ? SR_OK : search_memory(search, view, err);
     search->started = true;
     SR_TRY(status);
+    /* The table does not exist before the first lease is flushed. */
     if (view->has_leases) {
         sr_lmdb_enter(&view->store->lmdb);
         SR_TRY(search_rows(search, view, max, err));
@@ -221,6 +247,8 @@ static int compare_names(const void *a, const void *b)
     return sr_bytes_compare(*(const struct sr_bytes *)a, *(const struct sr_bytes *)b);
 }
 
+/* Rows are in the order of their ciphertexts, which differs between members, and a key can be
+ * found both in memory and in LMDB. Sorting gives all members the same list. */
 struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t *ret_count)
 {
     struct sr_bytes *sorted = sr_calloc(names->count + 1, sizeof(*sorted));
@@ -241,6 +269,9 @@ struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t 
 
 /* ---- Summaries ---- */
 
+/* A summary has the cost of deleting a lease's keys. It is not stored, so it is computed on first
+ * use. Apply needs it to limit the keys of a lease, whose expiry must delete them all in one
+ * command. */
 int sr_lease_summarize(struct sr_view *view, int64_t id, struct sr_lease_summary **ret,
                        struct sr_err *err)
 {
@@ -252,6 +283,8 @@ int sr_lease_summarize(struct sr_view *view, int64_t id, struct sr_lease_summary
     int status = sr_lease_search_step(&search, view, SIZE_MAX, err);
     size_t count = 0;
     SR_AUTO_PTR(sr_free) struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
+    /* After an error, the weight is incomplete. But the store has then failed, and applies no more
+     * commands. */
     summary->is_known = true;
     for (size_t i = 0; i < count; i++) {
         summary->weight += (uint32_t)sr_key_weight(keys[i]);
@@ -264,6 +297,7 @@ void sr_lease_move_key(struct sr_store *store, struct sr_bytes key, int64_t from
 {
     struct sr_lease_summary *source = sr_lease_summary_of(store, from);
     struct sr_lease_summary *destination = sr_lease_summary_of(store, to);
+    /* An unknown summary stays 0, because its later search will see this change. */
     if (source != NULL && source->is_known) {
         source->weight -= (uint32_t)sr_key_weight(key);
     }

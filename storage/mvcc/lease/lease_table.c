@@ -3,6 +3,12 @@
  * Persists leases. A flush writes grants and revocations first, then key attachments. Revoking a
  * lease deletes all its existing rows, so a stale row, whatever its origin, never outlives its
  * lease.
+ *
+ * A lease deletes its attached keys when it expires or is revoked. The apply thread changes the
+ * leases in memory at once, and queues each change in the memtable, so that LMDB gets it in the
+ * same transaction as the keys. A row's key is the lease's grant number, which unlike its ID is
+ * never reused. It is also the associated data, so a row cannot be moved. Expiry times are not
+ * stored, because a new leader restarts every TTL.
  */
 #include "storage/mvcc/lease/lease_table.h"
 
@@ -14,7 +20,7 @@
 #include "storage/mvcc/lmdb/lmdb_format.h"
 
 #define NUMBER_BYTES 8
-/* Leases that are loaded at a time. */
+/* Leases are loaded in batches of this size, so that startup needs no second copy of them all. */
 #define BATCH_LEASES 4096
 
 /* ---- Apply thread ---- */
@@ -30,6 +36,7 @@ static void queue_change(struct sr_memtable *active, const struct sr_lease *leas
         active->leases_last->next = change;
     }
     active->leases_last = change;
+    /* This counts toward the memtable's size limit, because a grant adds no version that would. */
     active->leases_bytes += sizeof(*change);
 }
 
@@ -37,6 +44,9 @@ void sr_lease_add(struct sr_store *store, const struct sr_lease *lease)
 {
     struct sr_lease added = *lease;
     uint64_t *granted = &store->apply.leases_granted;
+    /* A lease from a snapshot keeps its number, which must be the same on all members. An expiry
+     * names that number, so that it cannot revoke a later lease with the same ID. A restore passes
+     * 0 for the leases that it adds from incremental backups. */
     if (added.number == 0) {
         added.number = *granted + 1;
     }
@@ -48,6 +58,7 @@ void sr_lease_add(struct sr_store *store, const struct sr_lease *lease)
 void sr_lease_remove(struct sr_store *store, int64_t id)
 {
     struct sr_lease lease = {0};
+    /* The flush needs the lease's number to find its row. */
     sr_check(sr_lease_find(store, id, &lease));
     sr_leases_drop(store->leases, id);
     queue_change(store->active, &lease, true);
@@ -64,6 +75,8 @@ void sr_lease_changes_free(struct sr_lease_change *list)
 
 /* ---- One lease ---- */
 
+/* The revision of the grant selects the leases of an incremental backup. The grantor identifies the
+ * user who may use the lease while it has no keys whose permissions could decide that. */
 void sr_lease_pack(const struct sr_lease *lease, uint8_t out[SR_LEASE_BYTES])
 {
     sr_put_u64(out, (uint64_t)lease->id);
@@ -80,6 +93,8 @@ int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr
                              .number = number,
                              .revision = (int64_t)sr_get_u64(in + 16),
                              .grantor = sr_get_u64(in + 24)};
+    /* Leases also come from snapshots and backups. The ID 0 means "no lease", and an unbounded
+     * TTL would overflow the expiry time. */
     if (ret->id == 0 || ret->ttl < 1 || ret->ttl > SR_LEASE_TTL_MAX || ret->revision < 1) {
         return sr_err_set(err, SR_CORRUPT, "lease %llu is invalid", (unsigned long long)number);
     }
@@ -136,6 +151,9 @@ int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t s
     if (code == 0) {
         code = mdb_cursor_get(cursor, &key, &encrypted, MDB_LAST);
     }
+    /* Numbers are in the order of the grants, so the backward walk can stop at the first older
+     * lease. @since itself is included, because a grant does not advance the revision, and so can
+     * follow the backup that ended there. */
     while (code == 0 && lease.revision >= since) {
         SR_TRY(decrypt_row(decryptor, txn, &key, &encrypted, &lease, err));
         if (lease.revision >= since) {
@@ -153,6 +171,8 @@ static int insert_all(struct sr_store *store, const struct sr_buf *found, struct
         struct sr_lease lease;
         struct sr_lease other;
         memcpy(&lease, found->data + at, sizeof(lease));
+        /* A higher number would be assigned again, and a duplicate ID would abort in
+         * sr_leases_put. */
         if (lease.number > store->apply.leases_granted || sr_lease_find(store, lease.id, &other)) {
             return sr_err_set(err, SR_CORRUPT,
                               "lease %llu has a duplicate ID or an out-of-range number",
@@ -187,6 +207,8 @@ static int create_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     if (atomic_load(&store->lmdb.has_leases)) {
         return SR_OK;
     }
+    /* The flag makes startup open the tables. A version without leases, which would never delete
+     * their keys, rejects the file. */
     SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_LEASES, err));
     return sr_lmdb_open_leases(&store->lmdb, txn, MDB_CREATE, err);
 }
@@ -199,7 +221,11 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
     sr_put_u64(number, change->lease.number);
     MDB_val key = {sizeof(number), number};
     if (change->revoked) {
+        /* The digest authenticates which rows exist. Without this update, the next start would
+         * report the deletion as corruption. */
         sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_LEASE, key);
+        /* A missing row is an error. Changes are written in their order, so even a lease that was
+         * granted in this memtable has its row by now. */
         int code = mdb_del(txn, store->lmdb.lease, &key, NULL);
         return code == 0 ? sr_attached_clear(&store->lmdb, txn, change->lease.id, err)
                          : sr_lmdb_failed(code, "delete a lease", err);
@@ -215,6 +241,7 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a lease", err);
 }
 
+/* The last number is stored separately, because the lease that had it may be revoked. */
 static int write_count(struct sr_store *store, MDB_txn *txn, uint64_t granted, struct sr_err *err)
 {
     uint8_t packed[8];
@@ -238,9 +265,13 @@ int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtab
     if (memtable->state.leases_granted != store->durable.leases_granted) {
         SR_TRY(write_count(store, txn, memtable->state.leases_granted, err));
     }
+    /* This comes last. If an ID was revoked and granted again in this memtable, the revocation
+     * would otherwise delete the rows of the new lease. */
     return sr_attached_write(&store->lmdb, txn, memtable, err);
 }
 
+/* This is separate from create_tables, because other threads may use the tables only after the
+ * commit, and a failed transaction must create them again. */
 void sr_leases_written(struct sr_store *store)
 {
     atomic_store(&store->lmdb.has_leases, true);

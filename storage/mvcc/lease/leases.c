@@ -3,8 +3,16 @@
  * Keeps leases in a dense array, with a hash table by ID and a min-heap of expiry timers.
  *
  * A renewal updates only the lease, not the heap, so a timer may fire early and is then
- * rescheduled. Timers of revoked leases also stay in the heap, which is rebuilt when they are the
- * majority.
+ * rescheduled. Timers of revoked leases also stay in the heap, which is rebuilt when it is full and
+ * they are the majority.
+ *
+ * A lease deletes its keys unless it is renewed within its TTL. The set of leases is replicated,
+ * and only the apply thread changes it. Expiry times are local: the leader finds expired leases
+ * here, and proposes their revocation. A lease may expire late, but never early, because a
+ * client may rely on it as a lock. Apply reads no clock, so the TTL of a new lease starts when
+ * its expiry time is first needed.
+ *
+ * Every lease has a timer, so the heap always has the capacity for make_heap.
  */
 #include "storage/mvcc/lease/leases.h"
 
@@ -17,7 +25,9 @@
 #include "storage/mvcc/shares/shares.h"
 
 #define INITIAL_CAPACITY ((size_t)64)
-/* For an expired lease whose owner exceeds its share. */
+/* An expired lease waits this long if its owner, the client that granted it, has used up its
+ * share of the apply thread. Waiting leases are spread out to about POSTPONED_PER_MS per
+ * millisecond. */
 #define POSTPONE_MS      100
 #define POSTPONED_PER_MS 32
 
@@ -28,6 +38,8 @@ struct entry {
     struct sr_share *owner;
     uint64_t renewer; /* from hash_renewer */
     uint64_t renewer_index;
+    /* Its revocation may have been proposed. A renewal would then promise a TTL that is not
+     * kept. */
     bool is_expired;
 };
 
@@ -57,6 +69,7 @@ static size_t slot_mask(const struct sr_leases *leases)
     return leases->capacity * 2 - 1;
 }
 
+/* The hash is keyed, because clients choose IDs and could otherwise force collisions. */
 static size_t home_of(const struct sr_leases *leases, int64_t id)
 {
     uint8_t bytes[8];
@@ -65,7 +78,8 @@ static size_t home_of(const struct sr_leases *leases, int64_t id)
            slot_mask(leases);
 }
 
-/* The slot that holds @id, or the empty one where it belongs. */
+/* The slot that holds @id, or the empty one where it belongs. The table is at most half full, so
+ * the search always ends. */
 static size_t find_slot(const struct sr_leases *leases, int64_t id)
 {
     size_t slot = home_of(leases, id);
@@ -81,13 +95,15 @@ static struct entry *find(const struct sr_leases *leases, int64_t id)
     return index == 0 ? NULL : &leases->entry[index - 1];
 }
 
-/* Empties @slot and shifts back the entries that it displaced. */
+/* Empties @slot and shifts back the entries that it displaced. A search stops at an empty slot,
+ * so merely clearing this one would hide them. */
 static void empty_slot(struct sr_leases *leases, size_t slot)
 {
     size_t mask = slot_mask(leases);
     size_t gap = slot;
     for (size_t at = (gap + 1) & mask; leases->table[at] != 0; at = (at + 1) & mask) {
         size_t home = home_of(leases, leases->entry[leases->table[at] - 1].lease.id);
+        /* An entry may move only if the gap is on the path from its home slot to its position. */
         if (((at - home) & mask) >= ((at - gap) & mask)) {
             leases->table[gap] = leases->table[at];
             gap = at;
@@ -154,6 +170,9 @@ static void make_heap(struct sr_leases *leases)
 
 static void add_timer(struct sr_leases *leases, const struct entry *entry)
 {
+    /* Only the leader takes timers from the heap. Without this, a follower's would grow forever.
+     * Waiting until most timers are stale spreads the cost of the rebuild over as many
+     * revocations. */
     if (leases->timer_count == leases->timer_capacity && leases->timer_count > 2 * leases->count) {
         make_heap(leases); /* includes this lease */
         return;
@@ -234,6 +253,10 @@ bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *re
     return entry != NULL;
 }
 
+/* Identifies a user who is known to be allowed to renew a lease. The epoch of the permissions is
+ * included, so that any change of them invalidates the cached result. Without that cache, each
+ * renewal would check the user's permission for every attached key. A put with the lease replaces
+ * the cached user, who may lack permission for the new key. */
 static uint64_t hash_renewer(const struct sr_leases *leases, const char *user, uint64_t epoch)
 {
     return sr_siphash(leases->hash_key, sr_bytes_of(user)) ^ epoch;
@@ -245,6 +268,8 @@ void sr_lease_set_renewer(struct sr_store *store, int64_t id, const char *user, 
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
     struct entry *entry = find(leases, id);
+    /* A check of an older state must not replace a newer one, as keys may have been attached
+     * since. */
     if (entry != NULL && index >= entry->renewer_index) {
         entry->renewer = hash_renewer(leases, user, epoch);
         entry->renewer_index = index;
@@ -257,12 +282,15 @@ bool sr_lease_has_renewer(struct sr_store *store, int64_t id, const char *user, 
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
     const struct entry *entry = find(leases, id);
+    /* A lease that does not exist has no keys to check. */
     bool has = entry == NULL || entry->renewer == hash_renewer(leases, user, epoch);
     pthread_mutex_unlock(&leases->mutex);
     return has;
 }
 
-/* Needs no mutex, because only this thread changes the table. */
+/* This needs no mutex, because it runs on the apply thread, and no other thread adds, removes, or
+ * moves entries. Expiry reads the weight of a summary concurrently, which is why that field is
+ * atomic. */
 struct sr_lease_summary *sr_lease_summary_of(struct sr_store *store, int64_t id)
 {
     struct entry *entry = id != 0 ? find(store->leases, id) : NULL;
@@ -300,6 +328,8 @@ void sr_lease_set_owner(struct sr_store *store, int64_t id, struct sr_share *own
 
 /* ---- Time ---- */
 
+/* As in etcd, a new leader adds one election timeout to every TTL, so leases->from_ms can be in the
+ * future. */
 static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct entry *entry,
                                 uint64_t now_ms)
 {
@@ -307,6 +337,9 @@ static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct ent
     return from_ms + (uint64_t)entry->lease.ttl * 1000;
 }
 
+/* A new leader does not know which renewals its predecessor has confirmed, so it restarts every
+ * TTL. Clearing is_expired is safe, because an expiry that this node proposed in an earlier term is
+ * valid only in that term. */
 void sr_leases_promote(struct sr_store *store, uint64_t from_ms)
 {
     struct sr_leases *leases = store->leases;
@@ -345,8 +378,11 @@ uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms)
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
     struct entry *entry = find(leases, id);
+    /* A lease whose time has passed can still be renewed until check_heap_top marks it, because no
+     * revocation has been proposed yet. */
     if (entry != NULL && !entry->is_expired) {
         uint64_t expiry_ms = full_ttl_expiry(leases, entry, now_ms);
+        /* A renewal never shortens what an earlier one has promised. */
         entry->expiry_ms = expiry_ms > entry->expiry_ms ? expiry_ms : entry->expiry_ms;
     }
     uint64_t remaining_ms = entry == NULL ? SR_LEASE_UNKNOWN : remaining_of(entry, now_ms);
@@ -354,12 +390,15 @@ uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms)
     return remaining_ms;
 }
 
-/* Handles the timer at the top of the heap, which is due. Returns whether its lease has expired. */
+/* Handles the timer at the top of the heap, which is due. Returns whether the caller should propose
+ * to revoke @ret now. That is false for an expired lease that is postponed. @ret may be overwritten
+ * in either case. */
 static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t retry_ms,
                            struct sr_lease *ret)
 {
     struct timer timer = leases->heap[0];
     struct entry *entry = find(leases, timer.id);
+    /* The lease was revoked. Its ID may have been granted again, with another number and timer. */
     if (entry == NULL || entry->lease.number != timer.number) {
         leases->timer_count--;
         if (leases->timer_count > 0) {
@@ -373,7 +412,11 @@ static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t r
     bool is_expired = entry->is_expired || entry->expiry_ms <= now_ms;
     entry->is_expired = is_expired;
     *ret = entry->lease;
+    /* An expired lease keeps its timer, because the proposal to revoke it may be lost. */
     timer.at_ms = is_expired ? now_ms + retry_ms : entry->expiry_ms;
+    /* Expiries take apply time without any call that could be delayed, so one client's leases could
+     * otherwise monopolize that thread. Owners are not stored, so a loaded lease has none and never
+     * waits. */
     bool waits = is_expired && entry->owner != NULL &&
                  !sr_share_admit_expiry(entry->owner, entry->summary.weight);
     if (waits) {
@@ -389,8 +432,11 @@ size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t 
 {
     struct sr_leases *leases = store->leases;
     size_t count = 0;
+    /* With 0, an expired lease would be due again at once, and be returned repeatedly. */
     sr_check(retry_ms > 0);
     pthread_mutex_lock(&leases->mutex);
+    /* One TTL after an election, the timers of all renewed leases are due together. Rescheduling
+     * them in one call would stall the consensus loop. */
     for (size_t checked = 0; count < max && checked - count < SR_LEASE_TIMERS_MAX &&
                              leases->timer_count > 0 && leases->heap[0].at_ms <= now_ms;
          checked++) {
@@ -422,6 +468,7 @@ int64_t *sr_leases_list(struct sr_store *store, uint64_t now_ms, size_t *ret_cou
             entry->expiry_ms == 0 ? full_ttl_expiry(leases, entry, now_ms) : entry->expiry_ms;
     }
     pthread_mutex_unlock(&leases->mutex);
+    /* The copy is sorted outside the mutex, which apply and renewals need. */
     qsort(order, count, sizeof(*order), compare_timers);
     int64_t *ids = sr_calloc(count + 1, sizeof(*ids));
     for (size_t i = 0; i < count; i++) {

@@ -2,6 +2,15 @@
  *
  * Encrypts and decrypts LMDB values. Each process encrypts only under new epochs with fresh random
  * salts, so no nonce repeats even if the file was rolled back, copied, or restored.
+ *
+ * A repeated nonce would let an attacker recover plaintext and forge values under AES-GCM. An
+ * epoch is one encryption key, derived from the node's data key and a salt. The table `epoch`
+ * maps its number to the salt and the data key's ID. The session is the epoch that this process
+ * encrypts with, and its counter, kept only in memory, supplies the nonces.
+ *
+ * A value is stored as epoch u32, counter u64, ciphertext, and tag. The caller's domain and
+ * associated data bind it to its table and row, so that it cannot be moved. Only the flush
+ * thread encrypts; each reader has its own decryptor.
  */
 #include <stdio.h>
 #include <string.h>
@@ -20,9 +29,11 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
     SR_AUTO_WIPE(key);
     char label[48];
 
+    /* The label is part of the format. It binds the key to the epoch's number. */
     (void)snprintf(label, sizeof(label), "strongroom record %u", (unsigned)epoch);
     int status =
         sr_keyring_derive(lmdb->keyring, data_key_id, label, salt, SR_SALT_BYTES, key, err);
+    /* Readers would take SR_NOT_FOUND to mean that the value does not exist. */
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_KEY,
                           "epoch %u was encrypted with data key %u, which is not in the keyring",
@@ -33,7 +44,8 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
     return SR_OK;
 }
 
-/* The number for a new epoch: one more than the newest in the file. */
+/* The number for a new epoch: one more than the newest in the file. A number can recur after an
+ * abort or a rollback of the file. That is safe, because the new salt yields another key. */
 static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_epoch,
                       struct sr_err *err)
 {
@@ -58,6 +70,7 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
     if (key.mv_size != EPOCH_KEY_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "epochs table: invalid key size %zu", key.mv_size);
     }
+    /* Wrapping around could overwrite the salt of an epoch that stored values still need. */
     if (sr_get_u32(key.mv_data) == UINT32_MAX) {
         return sr_err_set(err, SR_CORRUPT, "epochs: numbers exhausted");
     }
@@ -68,6 +81,7 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
 static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
+    /* The session is replaced only once the new one is complete, so a failure leaves it intact. */
     struct sr_session fresh = {.data_key_id = sr_keyring_active_id(lmdb->keyring)};
     SR_TRY(next_epoch(lmdb, txn, &fresh.epoch, err));
     sr_random_bytes(fresh.salt, sizeof(fresh.salt));
@@ -78,7 +92,8 @@ static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 }
 
 /* Stores the salt in the transaction of the first encrypted value. Each transaction repeats this
- * until one commits. */
+ * until one commits. An abort discards the salt, and later values could never be decrypted
+ * without it. */
 static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
@@ -91,6 +106,7 @@ static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
     sr_put_u32(key_bytes, session->epoch);
     memcpy(value_bytes, session->salt, SR_SALT_BYTES);
     sr_put_u32(value_bytes + SR_SALT_BYTES, session->data_key_id);
+    /* The row needs no encryption, because a salt is useless without the data key. */
     status = mdb_put(txn, lmdb->epoch, &key, &value, 0);
     if (status != 0) {
         return sr_lmdb_failed(status, "write epoch", err);
@@ -106,6 +122,8 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     uint64_t counter;
     uint8_t *encrypted;
 
+    /* A new epoch begins with the first write of this process, before the counter runs out, and
+     * after a rotation of the data key. */
     if (session->aead == NULL || sr_aead_needs_rekey(session->aead) ||
         session->data_key_id != sr_keyring_active_id(lmdb->keyring)) {
         SR_TRY(session_begin(lmdb, txn, err));
@@ -113,10 +131,13 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     if (!session->committed && session->stored_in != txn) {
         SR_TRY(session_store(lmdb, txn, err));
     }
+    /* A virtual machine that is resumed twice from one memory snapshot has the same key and
+     * counter in both copies. New random bits for each transaction keep their nonces apart. */
     if (!session->is_randomized) {
         sr_aead_randomize(session->aead);
         session->is_randomized = true;
     }
+    /* The node rotates its data key after a number of uses, which includes this count. */
     sr_count(&lmdb->encrypted, 1);
     counter = sr_aead_next_counter(session->aead);
     encrypted = sr_buf_extend(out, plain.size + SR_ENCRYPTED_OVERHEAD_BYTES);
@@ -125,6 +146,7 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     int status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data,
                                  plain.size, encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
     if (status != SR_OK) {
+        /* The caller gets its buffer back without a partial value. The nonce stays spent. */
         out->size -= plain.size + SR_ENCRYPTED_OVERHEAD_BYTES;
     }
     return status;
@@ -134,9 +156,13 @@ void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed)
 {
     struct sr_session *session = &lmdb->session;
 
+    /* A transaction that has encrypted nothing has not stored the salt, so its commit does not
+     * count. */
     if (committed && session->stored_in != NULL) {
         session->committed = true;
     }
+    /* The next transaction may have the same address, and must not be mistaken for this one. The
+     * counter is not reset after an abort, because its ciphertexts may have reached the disk. */
     session->stored_in = NULL;
     session->is_randomized = false;
 }
@@ -155,7 +181,9 @@ void sr_decryptor_close(struct sr_decryptor *decryptor)
     memset(decryptor, 0, sizeof(*decryptor));
 }
 
-/* Gets the AEAD context of @epoch from the cache, or derives it from the epoch's salt. */
+/* Gets the AEAD context of @epoch from the cache, or derives it from the epoch's salt. A derivation
+ * costs many times as much as decrypting a small value. A committed salt never changes, so the
+ * cache stays valid across transactions. Epochs that share a slot only cost further derivations. */
 static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t epoch,
                           struct sr_aead **ret, struct sr_err *err)
 {
@@ -173,11 +201,14 @@ static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t
     sr_put_u32(key_bytes, epoch);
     int status = mdb_get(txn, lmdb->epoch, &key, &value);
     if (status == MDB_NOTFOUND) {
+        /* A salt is committed with its first value and never deleted, so no crash explains this. */
         return sr_err_set(err, SR_CORRUPT, "unknown epoch %u", (unsigned)epoch);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "read epoch", err);
     }
+    /* The row is not authenticated. A changed salt yields a wrong key, and the value then fails
+     * authentication, but a short row would be read beyond its end. */
     if (value.mv_size != EPOCH_VALUE_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "epoch %u: invalid size %zu", (unsigned)epoch,
                           value.mv_size);
@@ -201,6 +232,8 @@ int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t doma
         return sr_err_set(err, SR_CORRUPT, "encrypted value is too short (%zu bytes)",
                           encrypted.size);
     }
+    /* These two need not be in the associated data. Changing either changes the key or the nonce,
+     * and authentication then fails. */
     uint32_t epoch = sr_get_u32(encrypted.data);
     uint64_t counter = sr_get_u64(encrypted.data + 4);
     SR_TRY(decryptor_find(decryptor, txn, epoch, &aead, err));

@@ -1,12 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Packs and unpacks the long and short forms of a version's header.
+ *
+ * The header is the metadata of one put or delete; header.h has the layouts. The long form has
+ * fixed-width fields, and is for snapshots and backups. LMDB stores every header twice, in its
+ * index and after the value, and so uses the short form, with varints. The parsers read from a disk
+ * or a peer, so they report an invalid header as an error. No form has the version's revision,
+ * which callers store beside the header.
  */
 #include "storage/mvcc/lmdb/header.h"
 
 #include "base/check.h"
 #include "proto/limits.h"
 
+/* These flags share a word with the value size, which request limits keep far below them.
+ * ENCRYPTED_BIT refers to the key of the value's subject, not to the encryption of the database. */
 #define TOMBSTONE_BIT  UINT32_C(0x80000000)
 #define ENCRYPTED_BIT  UINT32_C(0x40000000)
 #define COMPRESSED_BIT UINT32_C(0x20000000)
@@ -17,7 +25,8 @@ static int invalid_header(int64_t revision, struct sr_err *err)
     return sr_err_set(err, SR_CORRUPT, "revision %lld: invalid header", (long long)revision);
 }
 
-/* Returns the end of the output. */
+/* Only a compressed value has a plain size, so other headers save these bytes. Returns the end of
+ * the output. */
 static uint8_t *pack_plain_size(uint8_t *out, const struct sr_version *version)
 {
     if (version->plain_size == 0) {
@@ -27,7 +36,9 @@ static uint8_t *pack_plain_size(uint8_t *out, const struct sr_version *version)
     return out + 4;
 }
 
-/* This bounds the memory that decompression takes. */
+/* Reads the size of a value before compression. Readers allocate that many bytes, so it must not
+ * exceed what a client can put. It cannot be 0, which means that a value is not compressed. A
+ * tombstone, the version that a delete writes, has no value to compress. */
 static void read_plain_size(struct sr_reader *reader, bool is_compressed,
                             struct sr_version *version)
 {
@@ -73,6 +84,9 @@ int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version
     };
 
     read_plain_size(reader, (size & COMPRESSED_BIT) != 0, &version);
+    /* This version will be stored in the short form, which cannot represent a create revision
+     * outside this range, or a negative version. It would also turn an encrypted value with version
+     * 0 into a tombstone. */
     if (reader->failed || version.create_revision < 0 || version.create_revision > revision ||
         version.version < 0 || (version.encrypted && (version.tombstone || version.version == 0))) {
         return invalid_header(revision, err);
@@ -85,6 +99,8 @@ int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version
  * both a tombstone (version 0) and an encrypted value (any other version). */
 static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
 {
+    /* For a put, the difference is usually much smaller than the revision, and so takes fewer
+     * bytes. */
     out = sr_put_varint(out, (uint64_t)(version->mod_revision - version->create_revision));
     out = sr_put_varint(out, (uint64_t)version->version << 1 |
                                  (version->tombstone || version->encrypted));
@@ -97,6 +113,7 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     uint64_t age = sr_read_varint(reader);
     uint64_t number = sr_read_varint(reader);
 
+    /* A greater age would make the create revision negative. */
     reader->failed = reader->failed || age > (uint64_t)version->mod_revision;
     version->create_revision = (int64_t)((uint64_t)version->mod_revision - age);
     version->version = (int64_t)(number >> 1);
@@ -106,6 +123,9 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     version->time_ms = sr_read_varint(reader);
 }
 
+/* A failure of the reader persists, so this one test covers all earlier fields. The packers leave
+ * no spare bytes, so any that remain mean that the header was misread. After an error, @version is
+ * partly overwritten and must not be used. */
 static int unpack_end(struct sr_reader *reader, bool is_compressed, struct sr_version *version,
                       struct sr_err *err)
 {
@@ -115,10 +135,13 @@ static int unpack_end(struct sr_reader *reader, bool is_compressed, struct sr_ve
                : SR_OK;
 }
 
+/* Only the index stores sub and the value size. A lookup needs the former to find the record, and
+ * gets the latter without reading it. A record has sub in its row's key, and implies the size. */
 size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version)
 {
     uint8_t *end = sr_put_varint(pack_short(out, version), version->sub);
-    /* A varint would reveal more than the padded record. */
+    /* Records are padded to hide the sizes of their values. Index rows are not, so the length of
+     * a varint would reveal more about the size than the record does. */
     sr_put_u32(end, version->value_size | (version->plain_size > 0 ? COMPRESSED_BIT : 0));
     return (size_t)(pack_plain_size(end + 4, version) - out);
 }
@@ -126,6 +149,9 @@ size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_ve
 size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version)
 {
     uint8_t *last = pack_plain_size(pack_short(out, version), version);
+    /* The header follows a value of unknown size, so the reader finds its start from this last
+     * byte. The value comes first so that a reader can decrypt a record into its result and cut off
+     * the rest. */
     *last = (uint8_t)(last + 1 - out);
     return *last;
 }
@@ -152,5 +178,6 @@ int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, stru
     struct sr_reader reader = {.data = in.data + in.size - size, .size = size - 1};
     unpack_short(&reader, version);
     version->value_size = (uint32_t)(in.size - size);
+    /* This form has no flag for compression. Any remaining bytes are the plain size. */
     return unpack_end(&reader, sr_reader_left(&reader) > 0, version, err);
 }

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Checks the content of the tables when a database is opened.
+ *
+ * Encryption authenticates a row, but not that it is present: removing a row of the index would
+ * bring back an older value. So each table is compared with its digest, a sum of keyed hashes of
+ * its rows that is stored in the encrypted state.
+ *
+ * The index has no digest for its versions. It has the same ones as the log table up to the
+ * revision `indexed`, so its sum, plus that of the later records, must equal the log's digest.
+ * Its other rows are the links of long keys, which have a digest of their own.
  */
 #include "storage/mvcc/lmdb/index_check.h"
 
@@ -25,6 +33,8 @@ static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
     return sr_name_compare(index->lmdb->codec, a.data, a.size, b.data, b.size);
 }
 
+/* Decrypting the header authenticates the name, which the hash of a version does not cover. It also
+ * yields sub, the position within the revision, which the hash needs. */
 static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct index *index = arg;
@@ -32,6 +42,9 @@ static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
     SR_TRY(sr_idx_entry_decrypt(&index->decryptor, index->txn, sr_lmdb_val(key), sr_lmdb_val(value),
                                 &version, err));
 
+    /* The index may have some later versions, from a partly written buffer. add_unindexed counts
+     * all of those, so they must not be counted here. A missing one does no harm, because startup
+     * rebuilds them all from the log. The revision of a link is above that of any version. */
     if (version.mod_revision <= index->indexed) {
         index->sum +=
             sr_table_digest_version(&index->lmdb->digests, version.mod_revision, version.sub);
@@ -55,6 +68,7 @@ static int add_unindexed(struct index *index, struct sr_err *err)
         int64_t revision = (int64_t)sr_get_u64(key.mv_data);
         uint32_t sub = sr_get_u32((const uint8_t *)key.mv_data + 8);
         index->sum += sr_table_digest_version(&index->lmdb->digests, revision, sub);
+        /* A record can have several rows, but counts once, so seek to the next record. */
         sr_log_key_pack(from, revision, sub + 1, 0);
         key = (MDB_val){sizeof(from), from};
     }
@@ -73,10 +87,17 @@ static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *pa
     SR_AUTO(index_close) struct index index = {.lmdb = lmdb, .txn = txn, .indexed = indexed};
     struct sr_pages_visitor visitor = {
         .compare = compare_names, .entry = check_entry, .arg = &index};
+    /* This must precede add_unindexed, which parses the keys of the log without checking their
+     * sizes. */
     SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_LOG, txn, lmdb->log, err));
 
     sr_decryptor_init(&index.decryptor, lmdb);
+    /* The first check of the pages ran before the key of the names was available, and so could not
+     * verify the order of these two tables. A scan through LMDB would not do, because it does not
+     * see the separator keys in branch pages, which direct searches. */
     SR_TRY(sr_pages_check_table(path, "idx", &visitor, err));
+    /* The rows of `entries` are not headers. Its digest covers their keys and authentication
+     * tags. */
     visitor.entry = NULL;
     SR_TRY(sr_pages_check_table(path, "entries", &visitor, err));
     SR_TRY(sr_table_digest_verify(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, err));
@@ -90,12 +111,16 @@ static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *pa
     return SR_OK;
 }
 
+/* These are checked at every start. Their readers could not notice a missing row, such as that of a
+ * lease or a deleted user. `meta` was verified when the state was read. The audit log is a hash
+ * chain and needs no digest, and a missing row of `epoch` fails the decryption of its values. */
 static int verify_small_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     const struct sr_table_digests *digests = &lmdb->digests;
     SR_TRY(sr_table_digest_verify(digests, SR_DIGEST_REQUEST, txn, lmdb->request, err));
     SR_TRY(sr_table_digest_verify(digests, SR_DIGEST_CONTROL, txn, lmdb->control, err));
 
+    /* The lease tables are created with the first lease. */
     if (!atomic_load(&lmdb->has_leases)) {
         return SR_OK;
     }
@@ -113,7 +138,10 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
     if (lmdb->fully_checked) {
         return verify_index(lmdb, txn, path, indexed, err);
     }
-    /* Start one revision early, so that separator keys are checked against both of their sides. */
+    /* The file is too large for a full check. The scrub later compares the index with the log, but
+     * not `entries` with its digest. Check only the end of the log, from which the rest of the
+     * index is about to be rebuilt. Start one revision early, so that separator keys are checked
+     * against both of their sides. */
     sr_log_key_pack(from, indexed, 0, 0);
     return sr_pages_check_tail(path, "log", (struct sr_bytes){from, sizeof(from)}, err);
 }

@@ -21,6 +21,12 @@
  *
  * LMDB passes no context to comparators, and one process may have several stores, so a thread must
  * select the environment with sr_lmdb_enter before it calls LMDB.
+ *
+ * A version is split over two tables so that its value is only ever appended, and the randomly
+ * written index stays small. Each process starts a new epoch, so no nonce repeats even if the
+ * file was rolled back or copied. The tables for leases and the audit log are created on first
+ * use; a reader must load their flag before it begins its transaction. Otherwise it could see the
+ * flag for a table that its transaction lacks.
  */
 #ifndef SR_STORAGE_MVCC_LMDB_LMDB_H
 #define SR_STORAGE_MVCC_LMDB_LMDB_H
@@ -38,8 +44,10 @@
 SR_DEFINE_AUTO_PTR(mdb_txn_abort, MDB_txn *);
 SR_DEFINE_AUTO_PTR(mdb_cursor_close, MDB_cursor *);
 
-#define SR_STORE_FORMAT             2
+/* The file records this number, and a program with another one rejects the file. */
+#define SR_STORE_FORMAT 2
 
+/* The epoch and the counter are unencrypted, because they select the key and the nonce. */
 #define SR_ENCRYPTED_PREFIX_BYTES   12
 #define SR_ENCRYPTED_OVERHEAD_BYTES (SR_ENCRYPTED_PREFIX_BYTES + SR_AEAD_TAG_BYTES)
 
@@ -49,15 +57,22 @@ struct sr_session {
     uint32_t epoch;
     uint32_t data_key_id;
     uint8_t salt[SR_SALT_BYTES];
-    const MDB_txn *stored_in; /* the salt is in this transaction */
-    bool is_randomized;       /* the nonces have new random bits for this transaction */
-    bool committed;           /* the salt has been committed */
+    /* The open transaction that has written the salt, so that its further values do not write it
+     * again. */
+    const MDB_txn *stored_in;
+    /* The nonces have new random bits for this transaction. Two copies of a resumed virtual machine
+     * would otherwise repeat a nonce. */
+    bool is_randomized;
+    bool committed; /* the salt has been committed */
 };
 
 struct sr_lmdb {
     MDB_env *env;
     size_t page_bytes;
-    bool fully_checked; /* every page was checked at open */
+    /* Every page has been checked, at open or by the verification of a staged state. Only then may
+     * startup read the large tables through LMDB to verify their digests, because LMDB can crash on
+     * a corrupt page. */
+    bool fully_checked;
     MDB_dbi meta;
     MDB_dbi epoch;
     MDB_dbi idx;
@@ -72,22 +87,36 @@ struct sr_lmdb {
     atomic_bool has_audit;  /* their tables are committed */
     atomic_bool has_leases; /* their tables are committed */
     const struct sr_keyring *keyring;
-    struct sr_name_cipher *codec;
+    struct sr_name_cipher *codec; /* encrypts and compares key names */
     struct sr_session session;
-    struct sr_table_digests digests; /* flush thread: including its open transaction */
-    size_t log_free_bytes;           /* flush thread: an estimate, for the last leaf of the log */
-    int64_t audit_page_lacks;        /* flush thread: bytes of blocks until an index page is due */
+    /* Flush thread: sums of hashes of each table's rows, including those of its open transaction.
+     * They reveal a row that was removed or rolled back, which encryption does not. The writes
+     * below update them at once, so the caller must restore them if the transaction fails. */
+    struct sr_table_digests digests;
+    /* Flush thread: the estimated free space in the last leaf of the log. The next chunk is cut to
+     * fill it, because appends never return to an earlier leaf. */
+    size_t log_free_bytes;
+    /* Flush thread: the bytes of audit blocks that the next page of the audit index still lacks.
+     * Without this hint, each flush would read the blocks of the incomplete page again. */
+    int64_t audit_page_lacks;
+    /* The data key of `codec`. It is fixed for the life of the file, because names must have one
+     * key to be comparable. */
     uint32_t names_data_key_id;
-    struct sr_counter encrypted; /* values encrypted since open */
+    /* The values encrypted since open. They count toward the uses after which the data key is
+     * rotated. */
+    struct sr_counter encrypted;
 };
 
-/* Open or create the environment, with the checks of sr_store_open. A new one starts with @initial
- * as the value "state" of `meta`. */
+/* Opens or creates the environment, and checks its pages, format, owner, and keyring. A new one
+ * commits @initial as the value "state" of `meta` together with its tables, so that no crash leaves
+ * a database without a state. For an existing one, the caller must load `digests` with
+ * sr_meta_get_state before any write. After an error, @ret is unchanged. */
 int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,
                  struct sr_lmdb *ret, struct sr_err *err);
 void sr_lmdb_close(struct sr_lmdb *lmdb); /* accepts a zeroed struct */
 
-/* Opens the lease tables; @flags is MDB_CREATE or 0. */
+/* Opens the lease tables; @flags is MDB_CREATE or 0. Other threads can use the handles only once
+ * @txn has committed, so this leaves has_leases to the caller. */
 int sr_lmdb_open_leases(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err);
 
 /* Selects @lmdb for this thread's subsequent LMDB calls. */
@@ -98,57 +127,71 @@ static inline MDB_val sr_lmdb_val(struct sr_bytes bytes)
 {
     MDB_val val = {.mv_size = bytes.size};
 
+    /* This drops the const qualifier without a cast. */
     __builtin_memcpy(&val.mv_data, &bytes.data, sizeof(val.mv_data));
     return val;
 }
 
-/* Translate an LMDB return code to a status. @err gets @what and LMDB's text. */
+/* Translate an LMDB return code to a status. @err gets @what and LMDB's text. MDB_NOTFOUND
+ * becomes SR_CORRUPT, so a caller for which a row is optional must test for it first. */
 int sr_lmdb_failed(int code, const char *what, struct sr_err *err);
 
 /* ---- Encryption: flush thread, inside a write transaction ---- */
 
 /* Encrypts @plain and appends the result to @out. If needed, starts an epoch and stores its salt
- * through @txn. */
+ * through @txn. @domain names the kind of value and @aad its row. Decryption needs the same
+ * ones, so a value cannot be moved. */
 int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
                      struct sr_bytes plain, struct sr_buf *out, struct sr_err *err);
-/* Call after a transaction with encrypted values has committed or aborted. */
+/* Call after a transaction with encrypted values has committed or aborted. After an abort, the
+ * next transaction must store the salt again. */
 void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed);
 
-/* Write value @name of `meta`, either unchanged or encrypted. */
+/* Write value @name of `meta`, either unchanged or encrypted. The first is for "format", which must
+ * be readable without the right key, and for values that the caller has encrypted. */
 int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes value,
                 struct sr_err *err);
 int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
                           struct sr_bytes plain, struct sr_err *err);
-/* Encrypt @packed and the table digests as the value "state". This must be the last write of @txn.
- */
+/* Encrypt @packed and the table digests as the value "state". This must be the last write of
+ * @txn. The stored digests would not cover a later one, and the file would appear corrupt. */
 int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
                       struct sr_err *err);
 
 /* ---- Decryption: one decryptor per thread or view ---- */
 
+/* An epoch's number modulo this selects its slot. A collision only costs another derivation. */
 #define SR_DECRYPTOR_SLOTS 16
 
+/* Caches the keys of epochs, because deriving one costs far more than decrypting a value. It is
+ * not thread-safe, but may be used with successive transactions. */
 struct sr_decryptor {
     const struct sr_lmdb *lmdb;
     struct {
         struct sr_aead *aead; /* NULL: empty */
         uint32_t epoch;
     } slots[SR_DECRYPTOR_SLOTS];
-    struct sr_read_ahead log_ahead; /* tracks the records that it decrypts */
+    /* Detects when this reader's records are sequential, and requests the next pages. The kernel's
+     * own read-ahead is off for this file. */
+    struct sr_read_ahead log_ahead;
 };
 
 void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb);
 void sr_decryptor_close(struct sr_decryptor *decryptor);
 
 /* Decrypts @encrypted into @out, which needs encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES.
- * SR_CORRUPT if the value is malformed or fails authentication. */
+ * SR_CORRUPT if the value is malformed or fails authentication. SR_KEY if the keyring lacks the
+ * data key of its epoch. */
 int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
                      struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
                      struct sr_err *err);
-/* Gets the raw value @name of `meta`. SR_CORRUPT if it is missing. */
+/* Gets the raw value @name of `meta`, without authenticating it. @ret points into LMDB's memory,
+ * and is valid until @txn writes or ends. SR_CORRUPT if it is missing. */
 int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_val *ret,
                 struct sr_err *err);
-/* The size of value @name of `meta`, decrypted. SR_NOT_FOUND, without @err, when there is none. */
+/* The size of value @name of `meta`, decrypted. SR_NOT_FOUND, without @err, when there is none.
+ * Callers use it to test for an optional value, and to allocate the buffer for the next
+ * function. */
 int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
                            size_t *ret_size, struct sr_err *err);
 /* Decrypt value @name of `meta`, which must hold @size bytes. */

@@ -2,6 +2,11 @@
  *
  * Writes and checks the "format" and "check" values. "format" is not trusted until "check" has
  * authenticated it.
+ *
+ * These two rows of the table `meta` keep a node from opening a database that it would misread:
+ * that of another version, cluster, member, or keyring. "format" is unencrypted (lmdb_format.h
+ * has its layout). "check" is an encrypted empty value with "format" as its associated data, so
+ * only its authentication tag matters.
  */
 #include "storage/mvcc/lmdb/lmdb_format.h"
 
@@ -16,6 +21,8 @@
 
 static const uint8_t magic[4] = {'S', 'R', 'D', 'B'};
 
+/* The associated data starts with the row's name, as for all encrypted values of `meta`, so that no
+ * other value can stand in for this one. */
 static size_t check_aad(uint8_t out[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES],
                         const uint8_t format[FORMAT_BYTES])
 {
@@ -24,6 +31,7 @@ static size_t check_aad(uint8_t out[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES],
     return sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES;
 }
 
+/* Writes both values, because any change of "format" invalidates the old "check". */
 static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FORMAT_BYTES],
                       struct sr_err *err)
 {
@@ -41,6 +49,8 @@ int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
 {
     uint8_t format[FORMAT_BYTES];
 
+    /* All key names must be encrypted with one key to be comparable. Its ID is stored, because
+     * the keyring's active key can change. */
     *ret_data_key_id = sr_keyring_active_id(options->keyring);
     memcpy(format, magic, sizeof(magic));
     sr_put_u32(format + 4, SR_STORE_FORMAT);
@@ -52,6 +62,10 @@ int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
     return put_format(lmdb, txn, format, err);
 }
 
+/* A feature is set by the transaction that first writes its data. From then on, a version that
+ * would ignore that data rejects the file. Setting it at creation would lock such a version out of
+ * files that it can read. This relies on the authentication of "format" at open, and does not
+ * repeat it. */
 int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, struct sr_err *err)
 {
     uint8_t format[FORMAT_BYTES];
@@ -60,6 +74,7 @@ int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, str
     if (value.mv_size != sizeof(format)) {
         return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
     }
+    /* The value is in LMDB's memory, which must not be modified. */
     memcpy(format, value.mv_data, sizeof(format));
     if ((sr_get_u32(format + FORMAT_FEATURES_AT) & feature) != 0) {
         return SR_OK;
@@ -68,7 +83,6 @@ int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, str
     return put_format(lmdb, txn, format, err);
 }
 
-/* Checks the file's format, feature flags, cluster ID, and member ID. */
 static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
                         uint8_t ret_format[FORMAT_BYTES], struct sr_err *err)
 {
@@ -77,12 +91,16 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     uint32_t incompatible;
     uint32_t number;
     SR_TRY(sr_meta_get(lmdb, txn, "format", &value, err));
+    /* These 8 bytes are the magic and the format number, which determines the rest of the
+     * layout. */
     if (value.mv_size < 8 || memcmp(value.mv_data, magic, sizeof(magic)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "meta: not a Strongroom database");
     }
     reader = sr_reader_of(value.mv_data, value.mv_size);
     (void)sr_read_u32(&reader);
     number = sr_read_u32(&reader);
+    /* This precedes the check of the size. Another format may have another size, and must not be
+     * reported as corrupt. */
     if (number != SR_STORE_FORMAT) {
         return sr_err_set(err, SR_FORMAT, "database has format %u, but this version supports %u",
                           (unsigned)number, (unsigned)SR_STORE_FORMAT);
@@ -97,6 +115,9 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
                           "database uses features %#x that this version does not support",
                           (unsigned)incompatible);
     }
+    /* The applied index in a database is meaningful only with the Raft log beside which it was
+     * written. The file of another owner is misplaced but may be intact, so the status is not
+     * SR_CORRUPT. */
     if (sr_read_u64(&reader) != options->cluster_id) {
         return sr_err_set(err, SR_REJECTED, "database belongs to another cluster");
     }
@@ -107,7 +128,9 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     return SR_OK;
 }
 
-/* Check that the keyring is the one that the database was made with. */
+/* Checks that the keyring can decrypt the database, and that @format is authentic. This must
+ * precede any use of the index, whose comparator decrypts names and would misorder them with a
+ * wrong key. */
 static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FORMAT_BYTES],
                      struct sr_err *err)
 {
@@ -116,6 +139,7 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
     uint8_t nothing[1];
     MDB_val value;
     SR_TRY(sr_meta_get(lmdb, txn, "check", &value, err));
+    /* Decrypting a longer value could overflow `nothing`. */
     if (value.mv_size != SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "meta: check has %zu bytes", value.mv_size);
     }
@@ -124,6 +148,7 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
                                   (struct sr_bytes){aad, check_aad(aad, format)},
                                   (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
     sr_decryptor_close(&decryptor);
+    /* A failed authentication cannot distinguish a wrong key from altered bytes. */
     if (status == SR_CORRUPT) {
         return sr_err_set(err, SR_KEY,
                           "the keyring does not match the database, or the database was altered");
@@ -135,6 +160,8 @@ int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
                          uint32_t *ret_features, uint32_t *ret_data_key_id, struct sr_err *err)
 {
     uint8_t format[FORMAT_BYTES];
+    /* The unauthenticated fields can only cause a rejection. They come first, because the
+     * database of another member would otherwise be reported merely as having the wrong key. */
     SR_TRY(check_format(lmdb, txn, options, format, err));
     SR_TRY(check_key(lmdb, txn, format, err));
     *ret_features = sr_get_u32(format + FORMAT_FEATURES_AT);

@@ -1,10 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads and writes the named values of the `meta` table. All are encrypted except "format", which
- * is needed to decrypt the others.
+ * must be readable without the right key, so that the file of another version or member gets a
+ * precise error.
+ *
+ * The table has the state other than keys, such as the applied index and the users. Each value is
+ * encrypted with its name as associated data, so that values cannot be swapped. That does not
+ * reveal a value that was removed or replaced by an older one; without "users", for example,
+ * authentication would be off. So every write also updates the table's digest, a sum of keyed
+ * hashes of its rows. The value "state" holds the digests of this and other tables, and so cannot
+ * be part of one. An older "state" is detected if its digests differ from the tables, but a
+ * rollback of the entire file is not detected here.
  */
 #include "storage/mvcc/lmdb/lmdb.h"
 
+/* This is for values that must exist, so a missing one is corruption. */
 int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_val *ret,
                 struct sr_err *err)
 {
@@ -17,6 +27,9 @@ int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "read meta", err);
 }
 
+/* Stores @value as it is, which suits "format" and values that the caller has encrypted. The digest
+ * changes at once, even on an error, so the caller must restore lmdb->digests unless @txn
+ * commits. */
 int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes value,
                 struct sr_err *err)
 {
@@ -34,6 +47,7 @@ int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
     return sr_meta_put(lmdb, txn, name, sr_buf_bytes(&encrypted), err);
 }
 
+/* Callers also use this to test for an optional value, so a missing one does not set @err. */
 int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
                            size_t *ret_size, struct sr_err *err)
 {
@@ -47,6 +61,8 @@ int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char 
     if (status != 0) {
         return sr_lmdb_failed(status, "read meta", err);
     }
+    /* The subtraction below would otherwise wrap around, and callers allocate a buffer of the
+     * resulting size. */
     if (encrypted.mv_size < SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "meta: %s is too short (%zu bytes)", name,
                           encrypted.mv_size);
@@ -60,6 +76,8 @@ int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
 {
     MDB_val encrypted;
     SR_TRY(sr_meta_get(decryptor->lmdb, txn, name, &encrypted, err));
+    /* The size comes from the disk. A longer value would overflow @out, and a shorter one would
+     * leave part of it unset. */
     if (encrypted.mv_size != size + SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "meta: %s is too short (%zu bytes)", name,
                           encrypted.mv_size);
@@ -71,6 +89,9 @@ int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
     return SR_OK;
 }
 
+/* This must be the last write of @txn, or the stored digests would not match the tables. The buffer
+ * is wiped because it has the key of the digests, with which an attacker could find changes that
+ * cancel out. That key is random, so it must be stored with the sums. */
 int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
                       struct sr_err *err)
 {
@@ -83,6 +104,9 @@ int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed
     return sr_meta_put_encrypted(lmdb, txn, "state", sr_buf_bytes(&plain), err);
 }
 
+/* The digests go to @ret_digests and not to the environment, because the scrub also calls this,
+ * while the flush thread has newer ones. After an error, the outputs may be set but must not be
+ * used. */
 int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out, size_t size,
                       struct sr_table_digests *ret_digests, struct sr_err *err)
 {
@@ -96,5 +120,8 @@ int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out
     for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
         ret_digests->sums[i] = sr_read_u64(&reader);
     }
+    /* `meta` is small enough to verify on each read of the state. After that, an absent value is
+     * known never to have been written. Each other digest needs a scan of its table, which is left
+     * to the callers. */
     return sr_table_digest_verify(ret_digests, SR_DIGEST_META, txn, decryptor->lmdb->meta, err);
 }

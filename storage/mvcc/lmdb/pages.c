@@ -2,6 +2,16 @@
  *
  * Checks LMDB's file: the tree that lists the tables, the tree of each table, and the free list.
  * pages_walk.c walks through each of these trees.
+ *
+ * LMDB has no checksums, and a corrupt page can hide a key or crash the process. So this code
+ * reads the file without LMDB. Each walk marks its pages in a bitmap, which reveals a page that
+ * is used twice. There are three kinds of checks:
+ *
+ *    1. A full check walks every table.
+ *    2. A quick check skips most of the largest tables, which would delay a start by seconds per
+ *       gigabyte. The background scrub covers them.
+ *    3. A check of one table walks it with the caller's visitor, after the tables that the
+ *       visitor needs to decrypt rows.
  */
 #include "storage/mvcc/lmdb/pages.h"
 
@@ -22,12 +32,14 @@ int sr_page_compare_bytes(void *arg, struct sr_bytes a, struct sr_bytes b)
 
 struct tables {
     struct sr_page_file *file;
-    const char *wanted;       /* or find this one */
-    struct sr_page_tree tree; /* found */
+    const char *wanted;       /* the table to find; NULL: check all tables */
+    struct sr_page_tree tree; /* of the wanted table */
     bool found;
     bool quick; /* of the tables that grow with the data, check the first leaf only */
 };
 
+/* SR_AGAIN ends a walk without an error. The walk has then checked the pages from the root to the
+ * first leaf. */
 static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes value,
                             struct sr_err *err)
 {
@@ -38,19 +50,27 @@ static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes valu
     return SR_AGAIN;
 }
 
+/* The order of these tables depends on an encryption key, which is not available before the file
+ * is open. index_check.c and the scrub verify it later. */
 static bool has_encrypted_names(const char *name)
 {
     return strcmp(name, "idx") == 0 || strcmp(name, "entries") == 0;
 }
 
-/* The other tables are bounded, and startup loads them anyway. `attached` and `control` grow too,
- * but their readers would not notice a hidden row. */
+/* Whether a quick check skips this table, and relies on its readers until the scrub reaches it.
+ * Index lookups and scans check the leaves of the rows that they use, and the event reader checks
+ * each leaf in which it finds the start of an event. A get does not check the leaves of `log`, but
+ * it knows from the index which record must be there, and authenticates that. `attached` and
+ * `control` grow too, but are always checked, because their readers would not notice a hidden row.
+ * The readers of `audit` and `audit_index` do not check leaves either, so those tables are also
+ * checked, although a large audit log then delays the start. */
 static bool grows_with_data(const char *name)
 {
     return has_encrypted_names(name) || strcmp(name, "log") == 0;
 }
 
-/* Whether this table is needed to decrypt any value. */
+/* Whether the check of another table may read this one through LMDB, which must not meet a corrupt
+ * page. `epoch` has the salts that decrypt rows, and `meta` has the state. */
 static bool is_basic(const char *name)
 {
     return strcmp(name, "meta") == 0 || strcmp(name, "epoch") == 0;
@@ -64,6 +84,7 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
     static const struct sr_pages_visitor first_leaf = {.entry = stop_immediately};
     bool same = tables->wanted != NULL && sr_bytes_equal(key, sr_bytes_of(tables->wanted));
     struct sr_page_tree tree;
+    /* This is ample for the name of any of our tables, so a longer name is corrupt. */
     char text[32];
 
     if (value.size != TREE_BYTES || key.size >= sizeof(text)) {
@@ -72,10 +93,13 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
     memcpy(text, key.data, key.size);
     text[key.size] = '\0';
     sr_page_tree_read(value.data, &tree);
+    /* No table is created with flags. One would make LMDB interpret the pages differently. */
     if (tree.flags != 0) {
         return sr_err_set(err, SR_CORRUPT, "table %s: flags %#x", text, tree.flags);
     }
     if (tables->quick && grows_with_data(text)) {
+        /* This reads only one page of each level, but verifies the table's depth and its root,
+         * through which every search passes. */
         int status = sr_page_tree_walk(tables->file, &tree, &first_leaf, text, err);
         return status == SR_AGAIN ? SR_OK : status;
     }
@@ -83,6 +107,7 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
         return sr_page_tree_walk(tables->file, &tree,
                                  has_encrypted_names(text) ? &in_any_order : &ordered, text, err);
     }
+    /* The caller walks this table. Walking it here too would report its pages as used twice. */
     if (same) {
         tables->tree = tree;
         tables->found = true;
@@ -103,6 +128,7 @@ static int walk_tables(struct tables *tables, struct sr_err *err)
 
 /* ---- The free list ---- */
 
+/* The keys of the free list are native integers. visit_free rejects those of another size. */
 static int compare_numbers(void *arg, struct sr_bytes a, struct sr_bytes b)
 {
     uint64_t x = a.size == sizeof(x) ? sr_page_u64(a.data) : 0;
@@ -112,8 +138,10 @@ static int compare_numbers(void *arg, struct sr_bytes a, struct sr_bytes b)
     return (x > y) - (x < y);
 }
 
-/* The key is a transaction number u64. The value is a count u64, then that many pages,
- * descending. */
+/* The key is a transaction number u64. The value is a count u64, then that many pages, descending.
+ * The transaction is the one that freed the pages. LMDB numbers transactions from 1, and none can
+ * be later than the last commit. LMDB reserves some values before it knows their final counts, so a
+ * value may have unused space. */
 static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct sr_page_file *file = arg;
@@ -126,6 +154,8 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
     }
     for (uint64_t i = 1; i <= count; i++) {
         uint64_t page = sr_page_u64(value.data + 8 * i);
+        /* LMDB merges these lists and searches them for consecutive pages, both of which rely on
+         * their order. */
         if (page >= above) {
             return sr_err_set(err, SR_CORRUPT, "pages are not in order");
         }
@@ -136,7 +166,9 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
 }
 
 /* Marks the free pages and those of the list itself, so that a page that is both free and in a tree
- * is reported as used twice, whichever is walked first. */
+ * is reported as used twice, whichever is walked first. LMDB would overwrite such a page with its
+ * next writes. A page that is neither free nor in a tree is not reported, because it only wastes
+ * space. */
 static int check_free(struct sr_page_file *file, struct sr_err *err)
 {
     struct sr_pages_visitor visitor = {
@@ -153,6 +185,7 @@ static int check_free(struct sr_page_file *file, struct sr_err *err)
 int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_page_tree *ret,
                       struct sr_err *err)
 {
+    /* Some tables are created on first use, so a missing one counts as empty. */
     struct tables tables = {.file = file, .wanted = name, .tree = {.root = PAGE_NONE}};
     SR_TRY(walk_tables(&tables, err));
 
@@ -181,16 +214,23 @@ int sr_pages_check_start(const char *path, uint64_t bytes_max, bool *ret_fully_c
     bool empty = false;
     SR_TRY_PREFIX(sr_page_file_open(&file, path, &empty, err), err, "%s", path);
 
+    /* The limit 0 requests a full check at any size. A missing or empty file has no pages, and so
+     * goes to sr_pages_check, which accepts it as that of a new node. */
     *ret_fully_checked = bytes_max == 0 || file.pages * file.page_size <= bytes_max;
     if (!*ret_fully_checked) {
         SR_TRY_PREFIX(walk_tables(&tables, err), err, "%s", path);
         SR_TRY_PREFIX(check_free(&file, err), err, "%s", path);
-        /* The file appears truncated. A full check confirms it. */
+        /* Pages beyond the end of the file are legitimate only if they are free. Otherwise the
+         * file appears truncated, and a full check decides whether a table needs them. */
         *ret_fully_checked = !sr_page_file_end_is_marked(&file);
     }
+    /* The full check opens the file again, because it needs a bitmap without the marks of the quick
+     * check. */
     return *ret_fully_checked ? sr_pages_check(path, &empty, err) : SR_OK;
 }
 
+/* After a quick check, startup uses this for the end of the log, which it must read to rebuild the
+ * rest of the index. */
 int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,
                         struct sr_err *err)
 {
@@ -207,10 +247,13 @@ int sr_pages_check_table(const char *path, const char *name, const struct sr_pag
     bool empty = false;
     SR_TRY_PREFIX(sr_page_file_open(&file, path, &empty, err), err, "%s", path);
 
+    /* Callers have already opened the database, so the file cannot be that of a new node. */
     if (empty) {
         return sr_err_set(err, SR_CORRUPT, "%s is empty", path);
     }
     SR_TRY_PREFIX(walk_tables(&tables, err), err, "%s", path);
+    /* Unlike the scrub, which uses sr_page_file_find, callers name only tables that every database
+     * has. */
     if (!tables.found) {
         return sr_err_set(err, SR_CORRUPT, "%s: table %s is missing", path, name);
     }

@@ -2,6 +2,13 @@
  *
  * Opens LMDB's file and reads its pages. It checks the two meta pages first, and marks every page
  * that is read, so that no page is used twice.
+ *
+ * This is the lowest layer of the checks for corruption, which LMDB itself lacks. Every number
+ * in the file is untrusted. Pages are read with pread, because a truncated file or a bad sector
+ * would raise SIGBUS in a mapping. The marks also keep a walk from following a cycle.
+ *
+ * A meta page has the roots of one committed transaction. pages_impl.h has the layouts that the
+ * offsets here refer to.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,12 +22,15 @@
 #include "base/file.h"
 #include "storage/mvcc/lmdb/pages_impl.h"
 
-#define META_MAGIC    UINT32_C(0xBEEFC0DE)
-#define META_VERSION  1u
-#define META_BYTES    136u
+#define META_MAGIC   UINT32_C(0xBEEFC0DE)
+#define META_VERSION 1u
+#define META_BYTES   136u
+/* How many pages may lie beyond the end of the file. This keeps a corrupt page count from causing a
+ * huge bitmap. It allows 4 GiB with pages of 4 KiB, at a cost of 128 KiB in the bitmap. */
 #define UNWRITTEN_MAX (UINT64_C(1) << 20)
 #define METAS         2u
 #define PAGE_SIZE_MIN 512u
+/* LMDB uses the system's page size up to this, because offsets within a page have 16 bits. */
 #define PAGE_SIZE_MAX 32768u
 
 struct meta {
@@ -71,14 +81,18 @@ static int read_meta(const struct sr_page_file *file, uint64_t page, uint64_t of
         sr_page_u32(meta) != META_MAGIC) {
         return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is not a meta page", page);
     }
+    /* The file of another version of LMDB may be intact, so it is not reported as corrupt. */
     if (sr_page_u32(meta + 4) != META_VERSION) {
         return sr_err_set(err, SR_FORMAT, "unsupported LMDB format %u", sr_page_u32(meta + 4));
     }
+    /* LMDB keeps the page size in an otherwise unused field of the free tree. */
     ret->page_size = sr_page_u32(meta + 24);
     sr_page_tree_read(meta + 24, &ret->free);
     sr_page_tree_read(meta + 24 + TREE_BYTES, &ret->main);
     ret->last_page = sr_page_u64(meta + 24 + 2 * TREE_BYTES);
     ret->transaction = sr_page_u64(meta + 32 + 2 * TREE_BYTES);
+    /* The page size becomes a divisor and the size of buffers that must hold a page header, so it
+     * is validated before any use. */
     if (ret->page_size < PAGE_SIZE_MIN || ret->page_size > PAGE_SIZE_MAX ||
         (ret->page_size & (ret->page_size - 1)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 ": invalid page size %u", page,
@@ -87,8 +101,9 @@ static int read_meta(const struct sr_page_file *file, uint64_t page, uint64_t of
     return SR_OK;
 }
 
-/* Transactions alternate between the two meta pages, so their numbers differ by one and match the
- * page's parity. Before the first transaction both are 0. */
+/* Transactions alternate between the two meta pages, so their numbers differ by one and match
+ * the page's parity. Before the first transaction both are 0. LMDB uses the page with the higher
+ * number, so a corrupt number could silently roll the database back. */
 static int check_metas(const struct meta metas[METAS], struct sr_err *err)
 {
     uint64_t even = metas[0].transaction;
@@ -116,10 +131,13 @@ static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64
     file->free = newest->free;
     file->main = newest->main;
     /* Free pages at the end of the file may never have been written, but no more than one
-     * transaction adds. Truncation is detected later, when a used page is missing. */
+     * transaction adds. Truncation is detected later, when a used page is missing. Pages 0 and 1
+     * are the meta pages, which every file has. */
     if (file->last_page < 1 || file->last_page > file->pages + UNWRITTEN_MAX) {
         return sr_err_set(err, SR_CORRUPT, "%" PRIu64 " pages", file->last_page);
     }
+    /* The size comes from the file, so a failed allocation is an error and does not abort the
+     * process. */
     file->used = sr_try_alloc(file->last_page / 8 + 1);
     if (file->used == NULL) {
         return sr_err_set(err, SR_LIMIT, "no memory for %" PRIu64 " pages", file->last_page);
@@ -131,12 +149,15 @@ static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64
 static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *err)
 {
     struct meta metas[METAS];
+    /* The first meta page has the page size, and thus the position of the second. */
     SR_TRY(read_meta(file, 0, 0, &metas[0], err));
     SR_TRY(read_meta(file, 1, metas[0].page_size, &metas[1], err));
     SR_TRY(check_metas(metas, err));
     return use_meta(file, &metas[metas[1].transaction > metas[0].transaction], bytes, err);
 }
 
+/* The scrub uses this while LMDB is writing. It must see the trees of its own read transaction, so
+ * it reads only that meta page; a commit may be overwriting the other one. */
 int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr_err *err)
 {
     uint64_t page = transaction % METAS;
@@ -161,6 +182,7 @@ int sr_page_file_open(struct sr_page_file *file, const char *path, bool *ret_emp
 
     *file = (struct sr_page_file){.fd = open(path, O_RDONLY | O_CLOEXEC)};
     *ret_empty = false;
+    /* A new node has no file yet. The caller decides whether one must exist. */
     if (file->fd < 0 && errno == ENOENT) {
         *ret_empty = true;
         return SR_OK;
@@ -181,6 +203,8 @@ int sr_page_file_open(struct sr_page_file *file, const char *path, bool *ret_emp
     return status;
 }
 
+/* Only the scrub sets `map` and fills `cold`. It releases its file without this function, because
+ * its descriptor belongs to LMDB. */
 void sr_page_file_close(struct sr_page_file *file)
 {
     if (file->fd >= 0) {
@@ -198,6 +222,8 @@ static bool is_used(const struct sr_page_file *file, uint64_t page)
     return (file->used[page / 8] >> (page % 8) & 1) != 0;
 }
 
+/* Once the free list is walked, an unmarked page beyond the end suggests a truncated file. A check
+ * that skips the large tables would not notice that otherwise. */
 bool sr_page_file_end_is_marked(const struct sr_page_file *file)
 {
     for (uint64_t page = file->pages; page <= file->last_page; page++) {
@@ -208,6 +234,10 @@ bool sr_page_file_end_is_marked(const struct sr_page_file *file)
     return true;
 }
 
+/* Notes a page that the scrub should evict from the page cache afterward, so that it does not
+ * displace the data that clients use. This must precede the read, which caches it. Overflow pages
+ * are not noted, and stay cached. The records, which make up most of the data, are split so that
+ * they need none. */
 static void record_if_uncached(struct sr_page_file *file, uint64_t page)
 {
     unsigned char cached = 1;
@@ -220,6 +250,8 @@ static void record_if_uncached(struct sr_page_file *file, uint64_t page)
 
 int sr_page_mark_used(struct sr_page_file *file, uint64_t page, struct sr_err *err)
 {
+    /* The bound is last_page and not the end of the file, because a free page may never have been
+     * written. */
     if (page < METAS || page > file->last_page) {
         return sr_err_set(err, SR_CORRUPT,
                           "page %" PRIu64 " is out of range; the last page is %" PRIu64, page,
@@ -237,8 +269,10 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
     SR_TRY(sr_page_mark_used(file, page, err));
 
     record_if_uncached(file, page);
+    /* The scrub limits its batches by this count. */
     file->read_bytes += file->page_size;
     SR_TRY(read_at(file, page * file->page_size, out, file->page_size, err));
+    /* Each page starts with its own number, which reveals a write that went to the wrong place. */
     if (sr_page_u64(out) != page) {
         return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " has the header of page %" PRIu64, page,
                           sr_page_u64(out));
@@ -254,12 +288,17 @@ int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size,
     uint64_t pages;
     SR_TRY(sr_page_mark_used(file, page, err));
     SR_TRY(read_at(file, page * file->page_size, header, sizeof(header), err));
+    /* A large value takes consecutive pages, of which only the first has a header. There may be
+     * more than it needs, because LMDB reuses the pages if the transaction that wrote a value
+     * replaces it with a smaller one. */
     pages = sr_page_u32(header + 12);
     if (sr_page_u64(header) != page || sr_page_u16(header + 10) != PAGE_OVERFLOW || pages < least ||
         pages > file->last_page) {
         return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is not a valid overflow page", page);
     }
-    if (least > file->pages || page > file->pages - least) { /* before allocating memory for it */
+    /* A corrupt @size must not cause an allocation larger than the file. The first test keeps the
+     * subtraction from wrapping around. */
+    if (least > file->pages || page > file->pages - least) {
         return sr_err_set(err, SR_CORRUPT, "the overflow value at page %" PRIu64 " is truncated",
                           page);
     }

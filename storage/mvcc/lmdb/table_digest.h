@@ -15,8 +15,19 @@
  *   lease, attached, request  its key, which determines the value
  *   idx                       only for links (links.h): its key. They are also counted
  *
- * The rest of the index is compared with the log (index_check.h, scrub.h). The audit log is a hash
- * chain whose ends are in `meta`.
+ * The rest of the index is compared with the log (index_check.h, scrub.h). Both have the same
+ * versions, so one digest serves both. The audit log needs none, because it is a hash chain whose
+ * ends are in `meta`. The tag stands for the value in tables whose rows are overwritten, where an
+ * attacker could put back an older, authentic value.
+ *
+ * Without the digests, an attacker with access to the disk could delete the row of the users, or an
+ * index row that hides an old value. A sum costs less per write than a Merkle tree, but only a scan
+ * of the entire table can verify it. Its key is secret, so that the attacker cannot find changes
+ * that cancel out. A rollback of the entire file is not detected here, because it also rolls back
+ * the sums.
+ *
+ * Every write to these tables must update the digest, or the next check reports corruption. Only
+ * the flush thread writes.
  */
 #ifndef SR_STORAGE_MVCC_LMDB_TABLE_DIGEST_H
 #define SR_STORAGE_MVCC_LMDB_TABLE_DIGEST_H
@@ -27,6 +38,7 @@
 #include "base/err.h"
 #include "base/siphash.h"
 
+/* The sums are stored in this order, which is thus part of the format. */
 enum sr_digest_table {
     SR_DIGEST_META,
     SR_DIGEST_LOG,
@@ -36,7 +48,7 @@ enum sr_digest_table {
     SR_DIGEST_ENTRIES,
     SR_DIGEST_CONTROL,
     SR_DIGEST_LINKS,
-    SR_DIGEST_LINK_COUNT, /* each link adds 1 */
+    SR_DIGEST_LINK_COUNT, /* subtracted from the index's rows to count the versions */
     SR_DIGEST_TABLES
 };
 
@@ -45,26 +57,34 @@ struct sr_table_digests {
     uint64_t sums[SR_DIGEST_TABLES];
 };
 
-/* The hash that the version at (@revision, @sub) contributes to the digest of the log. */
+/* The hash that the version at (@revision, @sub) contributes to the digest of the log. It needs no
+ * row of the log, so the same sum can be computed from the index and compared. */
 uint64_t sr_table_digest_version(const struct sr_table_digests *digests, int64_t revision,
                                  uint32_t sub);
 
-/* The hash that the row @key of the index contributes to the digest of the links. */
+/* The hash that the row @key of the index contributes to the digest of the links. Links lead scans
+ * to long keys. They are not versions, so the comparison with the log would not reveal a missing
+ * one. */
 uint64_t sr_table_digest_link(const struct sr_table_digests *digests, MDB_val key);
 
-/* Write a row to @dbi, which is @table, and update @digests. Returns LMDB's code. If the
- * transaction is aborted, the caller must restore @digests. */
+/* Write a row to @dbi, which is @table, and update @digests. Returns LMDB's code. @digests changes
+ * at once, even if the write fails. Unless the transaction commits, the caller must restore it, or
+ * a retry would count the row twice. */
 int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table table, MDB_txn *txn,
                         MDB_dbi dbi, MDB_val key, MDB_val value);
-/* The same for deleting a row. */
+/* The same for deleting a row. A missing row yields MDB_NOTFOUND, and changes nothing. */
 int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, MDB_val key);
-/* Update @digests for the deletion of the row @key from @table, if the hash covers only the key. */
+/* Update @digests for the deletion of the row @key from @table, if the hash covers only the key.
+ * The caller deletes the row itself, such as through a cursor, which saves the search for the old
+ * value. The row must have existed, or the digest becomes wrong. */
 void sr_table_digest_remove(struct sr_table_digests *digests, enum sr_digest_table table,
                             MDB_val key);
 
-/* Read the keys of @dbi, which is @table, and compare them with @digests. The pages must have been
- * checked. Any thread. SR_CORRUPT. */
+/* Read the rows of @dbi, which is @table, and compare them with @digests. The pages must have been
+ * checked, because this reads through LMDB, which can crash on a corrupt one. The two digests of
+ * links have no table, and cannot be passed. Any thread, but @digests must belong to the commit
+ * that @txn sees. SR_CORRUPT, which cannot name the row, because only the sums are compared. */
 int sr_table_digest_verify(const struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, struct sr_err *err);
 

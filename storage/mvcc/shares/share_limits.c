@@ -1,15 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the limits of all accounts (decisions 0127 and 0128).
+ * Computes the limits of all accounts (decisions 0127 and 0128). Each identity, which is a user
+ * or a certificate's name, has an account of what it uses on this node. No fixed quota suits
+ * both one application and a hundred, so each limit depends on the other identities, its
+ * neighbors:
  *
  *    space   a percentage of what the other identities leave
  *    time    what the others use, plus a part of the elapsed time that shrinks as they get busier
  *    calls   fewer at once while the others are busy and yet make fewer calls
+ *
+ * A refresh runs about ten times a second, under the mutex. It corrects the estimates of used
+ * space, sums the activity of all accounts, and then sets their limits. Other threads keep
+ * charging the atomic counters meanwhile, so all results are approximate. Used time is a debt,
+ * which each refresh reduces by what the identity has earned. Index 0 of time_ns is the apply
+ * thread, and 1 the client loops.
  */
 #include "storage/mvcc/shares/shares.h"
 
 #define MS_NS INT64_C(1000000)
-/* Several loops request refreshes, each every 100 ms. */
+/* Several loops request refreshes, each every 100 ms. Only one in each period takes effect; the
+ * margin admits a timer that is slightly early. */
 #define REFRESH_NS (90 * MS_NS)
 /* Totals can be too low for a moment, so accounts are compared with their peak in this time. */
 #define RECONCILE_NS (1000 * MS_NS)
@@ -19,16 +29,18 @@
 
 /* An identity with this many recent calls is an application, whatever its roles. */
 #define ACTIVE_CALLS 1000
-/* Time is limited if others had calls in this many of the last 64 refreshes. */
+/* Time is limited if others had calls in this many of the last 64 refreshes. One isolated, short
+ * call thus does not slow bulk work. */
 #define CONTENDED_REFRESHES 3
 /* The part of the elapsed time that is earned, by the calls of the others between two refreshes. It
  * falls quickly until they are busy, and then slowly, so that a trickle of cheap calls cannot stop
  * bulk work. */
-#define EARNED_PERCENT_MAX   75
-#define EARNED_PERCENT_BUSY  33
-#define EARNED_PERCENT_MIN   8
-#define BUSY_CALLS           8
-#define CALLS_PER_PERCENT    25
+#define EARNED_PERCENT_MAX  75
+#define EARNED_PERCENT_BUSY 33
+#define EARNED_PERCENT_MIN  8
+#define BUSY_CALLS          8
+#define CALLS_PER_PERCENT   25
+/* A user without a role has no reason to use much, and gets this fraction of the usual space. */
 #define WITHOUT_ROLE_DIVISOR 64
 /* Replicating, logging, and flushing a byte takes other threads about BYTE_NS_MAX. They work in
  * parallel, which delays few calls, so all of it is charged only while the others make many. */
@@ -67,6 +79,8 @@ static void reduce(_Atomic int64_t *value, int64_t amount)
 
 /* ---- Space ---- */
 
+/* An account can be negative for a while, if its identity has freed more than it was charged for.
+ * That must not conceal the use of the others. */
 static int64_t sum_of(const struct sr_shares *shares, size_t resource)
 {
     int64_t sum = 0;
@@ -76,8 +90,9 @@ static int64_t sum_of(const struct sr_shares *shares, size_t resource)
     return sum;
 }
 
-/* Returns space to those who replaced or deleted records, in the proportion of the history that was
- * removed. */
+/* Returns space to those who replaced or deleted records, in the proportion of the history that
+ * was removed. If it went to all accounts, an application that overwrites one key would be
+ * charged for the records that its neighbor accumulates. */
 static void return_compacted(struct sr_shares *shares, const struct sr_space *space)
 {
     int64_t removed = space->compacted_to - shares->space.compacted_to;
@@ -94,7 +109,9 @@ static void return_compacted(struct sr_shares *shares, const struct sr_space *sp
     }
 }
 
-/* Returns what else was freed to all accounts in proportion to their use. */
+/* Returns what else was freed to all accounts in proportion to their use. The store does not record
+ * who owns what, so only the measured total shows that something was freed. Accounts are never
+ * scaled up, because the rest of the total, such as use that has decayed, has no known owner. */
 static void reconcile(struct sr_shares *shares, size_t resource, int64_t total)
 {
     int64_t sum = sum_of(shares, resource);
@@ -105,10 +122,11 @@ static void reconcile(struct sr_shares *shares, size_t resource, int64_t total)
     }
 }
 
-/* Old records count for no one. Otherwise the largest application would be limited first, and not
- * the one that grows fastest. */
+/* Old records gradually stop counting toward any account. Otherwise the largest application would
+ * be limited first, and not the one that grows fastest. */
 static void decay(struct sr_share *share)
 {
+    /* Adding 1 lets small amounts reach 0 despite the integer division. */
     for (size_t i = SR_RESOURCE_DATABASE; i <= SR_RESOURCE_SUBJECTS; i++) {
         reduce(&share->quotas[i].used, share->quotas[i].used / DECAY_DIVISOR + 1);
     }
@@ -127,6 +145,8 @@ static void update_use(struct sr_shares *shares, struct sr_space *space, uint64_
             shares->reconciled_ns = now_ns;
         }
     }
+    /* Memory is charged and returned exactly, so the accounts add up to its total and need no
+     * correction. */
     for (size_t i = SR_STORED_RESOURCES; i < SR_SPACE_RESOURCES; i++) {
         space->totals[i] = sum_of(shares, i);
     }
@@ -146,7 +166,9 @@ static int64_t space_limit(const struct sr_share *share, const struct sr_space *
     int64_t left =
         space->capacities[pool] - larger(space->totals[pool] - share->quotas[resource].used, 0);
     if (!sr_share_is_limited(share)) {
-        /* Nothing else keeps these within the memory of a small node. */
+        /* Even the only application is held to the capacity of the tables in memory, which could
+         * otherwise outgrow a small node. The database needs no such bound here, because the space
+         * alarm stops puts when it is full. */
         bool takes_memory = resource >= SR_RESOURCE_SUBJECTS && resource <= SR_RESOURCE_HIDDEN;
         bool is_exempt = share->shares->percent == 0 || share->kind == SR_IDENTITY_ADMINISTRATOR;
         return takes_memory && !is_exempt ? left : INT64_MAX;
@@ -155,8 +177,12 @@ static int64_t space_limit(const struct sr_share *share, const struct sr_space *
         return INT64_MAX; /* the space alarm takes over, and permits deletes */
     }
     if (resource == SR_RESOURCE_RESPONSES) {
-        left = space->capacities[pool]; /* others that do not read must not stop its calls */
+        /* An identity over this limit has its calls delayed. So the limit ignores what the others
+         * hold, or clients that do not read their responses could stall this one. */
+        left = space->capacities[pool];
     }
+    /* The second bound matters for the audit log, whose budget can be less than a share of the
+     * database. */
     int64_t limit = smaller(left * share->shares->percent / 100, space->capacities[resource]);
     return share->kind == SR_IDENTITY_WITHOUT_ROLE ? limit / WITHOUT_ROLE_DIVISOR : limit;
 }
@@ -168,10 +194,15 @@ static void limit_space(struct sr_share *share)
     }
 }
 
+/* This sets the limits at once, because a new account has none on space, and could take any amount
+ * before the next refresh. */
 void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind)
 {
     pthread_mutex_lock(&share->shares->mutex);
     share->kind = kind;
+    /* Before the first refresh, the capacities are 0, and a limit would reject everything. The
+     * account without a name is that of unidentified callers, and no refresh would update its
+     * limits. */
     if (share->shares->refreshed_ns != 0 && share->name[0] != 0) {
         limit_space(share);
     }
@@ -180,7 +211,7 @@ void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind)
 
 /* ---- Time and calls ---- */
 
-/* No one yields to a user without a role, who could otherwise slow down every application. */
+/* No identity yields to a user without a role, who could otherwise slow down every application. */
 static bool is_neighbor(const struct sr_share *share)
 {
     return share->kind != SR_IDENTITY_WITHOUT_ROLE;
@@ -192,6 +223,8 @@ static void add_activity(struct activity *all, struct sr_share *share)
         share->activity = 0;
         return;
     }
+    /* A call that is still in progress also counts as activity below, so a stalled identity does
+     * not look idle. */
     int64_t calls = share->calls;
     share->recent_calls += calls;
     share->activity =
@@ -204,7 +237,10 @@ static void add_activity(struct activity *all, struct sr_share *share)
     all->any |= share->activity;
 }
 
-/* @other_calls is 0 unless the others are busy. */
+/* Adjusts the limit on concurrent calls: it halves while the identity gets more calls through than
+ * its busy neighbors, and otherwise recovers by an eighth. Below 8, that increase would round to
+ * nothing. @other_calls is 0 unless the others are busy. The usual minimum still lets enough writes
+ * share one commit, and only a flood goes below it. */
 static void limit_calls(struct sr_share *share, int64_t calls, int64_t other_calls)
 {
     struct sr_quota *quota = &share->quotas[SR_RESOURCE_CALLS];
@@ -218,8 +254,11 @@ static void limit_calls(struct sr_share *share, int64_t calls, int64_t other_cal
     }
 }
 
-/* Allows further expiries once the earlier ones have been charged, or were lost. Expiry never
- * stops, or an identity could keep its locks by staying over its limit. */
+/* Paces the expiry of leases, which takes apply time without any call that could be delayed.
+ * Further expiries wait until the earlier ones have been charged, because only then is the debt
+ * known. After a timeout, those count as lost. Expiry never stops, or an identity could keep its
+ * locks by staying over its limit. It only slows down: to a quarter while the others are busy, and
+ * to a 64th while the identity exceeds its apply time. */
 static void limit_expiry(struct sr_share *share, bool others_are_busy, int64_t elapsed_ns)
 {
     share->expiries_waited_ns += elapsed_ns;
@@ -249,12 +288,18 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
 {
     int64_t calls = atomic_exchange(&share->calls, 0);
     int64_t other_calls = larger(all->calls - (is_neighbor(share) ? calls : 0), 0);
+    /* The refreshes in which another identity was active: either several were, or one that was
+     * not this one. */
     uint64_t others = all->several | (all->any & ~share->activity);
+    /* The count includes this identity if it is active, and it must not be its own neighbor. */
     share->has_active_neighbor = all->active_count > (share->recent_calls >= ACTIVE_CALLS);
     bool is_contended =
         sr_share_is_limited(share) && __builtin_popcountll(others) >= CONTENDED_REFRESHES;
-    /* Others that it has stalled make no calls, which must not earn it more. */
+    /* If the others have calls in progress but have made no new ones, this identity may have
+     * stalled them. Their demand is then kept, or stalling them would earn it more time. */
     if (other_calls > 0 || (others & 1) == 0) {
+        /* Demand rises at once but falls gradually, so that one quiet period of the others does not
+         * lift the limits. */
         share->demand = larger(other_calls, share->demand * 3 / 4);
     }
     bool others_are_busy = share->demand >= BUSY_CALLS;
@@ -276,13 +321,18 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns)
 {
     pthread_mutex_lock(&shares->mutex);
+    /* The first refresh sets the baselines. Otherwise the accounts loaded at startup could decay at
+     * once, and all earlier compaction would count as new. */
     if (shares->refreshed_ns == 0) {
         shares->reconciled_ns = now_ns;
         shares->decayed_ns = now_ns;
         shares->space = space;
     }
+    /* This is signed, because another loop may have refreshed with a later time while this one
+     * waited. */
     int64_t elapsed_ns = (int64_t)(now_ns - shares->refreshed_ns);
     if (elapsed_ns >= REFRESH_NS) {
+        /* Both loops skip account 0, that of unidentified callers, which is never limited. */
         struct activity all = {0};
         shares->refreshed_ns = now_ns;
         update_use(shares, &space, now_ns);

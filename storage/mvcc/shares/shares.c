@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Keeps the accounts of identities. They are never removed, so a lookup needs no lock.
+ *
+ * An identity is a user or a certificate's name. Its account has what it uses of each shared
+ * resource on this node, so that one application can be limited before it affects the others.
+ * Any thread charges the atomic counters, and a periodic refresh (share_limits.c) sets the
+ * limits.
  */
 #include "storage/mvcc/shares/shares.h"
 
@@ -28,7 +33,7 @@ const char *sr_resource_name(enum sr_resource resource)
 }
 
 /* Returns the account of @name, or NULL and its free slot. Clients cannot choose their names, so
- * the hash needs no secret. */
+ * the hash needs no secret. The table is at most half full, so the search always ends. */
 static struct sr_share *find(const struct sr_shares *shares, const char *name, size_t *ret_slot)
 {
     static const uint8_t key[SR_SIPHASH_KEY_BYTES];
@@ -49,9 +54,13 @@ static struct sr_share *new_share(struct sr_shares *shares, const char *name)
     share->shares = shares;
     sr_list_init(&share->turns);
     sr_read_volume_init(&share->subjects_read);
+    /* The limits on space and time depend on the other accounts, and are set later
+     * (share_limits.c). */
     for (size_t i = 0; i < SR_RESOURCES; i++) {
         share->quotas[i].limit = INT64_MAX;
     }
+    /* A refresh scales the previous limit on calls, so that must start finite. The limit on writes
+     * never changes: it bounds those in progress to about a second of apply time. */
     share->quotas[SR_RESOURCE_CALLS].limit = SR_SHARE_CALLS_MAX;
     share->quotas[SR_RESOURCE_WRITES].limit = SR_SHARE_WRITE_WEIGHT_MAX;
     return share;
@@ -65,10 +74,14 @@ struct sr_share *sr_shares_get(struct sr_shares *shares, const char *name)
         return share;
     }
     pthread_mutex_lock(&shares->mutex);
+    /* The last account is shared by all further identities, which bounds the memory. The search
+     * is repeated because another thread may have added the name, or taken the slot. */
     name = shares->count < SR_SHARES_MAX - 1 ? name : "*";
     share = find(shares, name, &slot);
     if (share == NULL) {
         share = new_share(shares, name);
+        /* The pointer is stored before the atomic count and slot, through which readers reach
+         * it. */
         shares->list[shares->count] = share;
         shares->slots[slot] = (uint16_t)++shares->count;
     }
@@ -80,6 +93,7 @@ struct sr_shares *sr_shares_new(void)
 {
     struct sr_shares *shares = sr_zalloc(sizeof(*shares));
     pthread_mutex_init(&shares->mutex, NULL);
+    /* Account 0 is for unidentified callers. Loops over the limited accounts start at 1. */
     (void)sr_shares_get(shares, "");
     return shares;
 }
@@ -103,16 +117,25 @@ void sr_share_charge(struct sr_share *share, enum sr_resource resource, int64_t 
         return;
     }
     share->quotas[resource].used += amount;
+    /* The time since the last refresh is also kept, because the other identities may use as
+     * much. */
     if (resource == SR_RESOURCE_APPLY_TIME || resource == SR_RESOURCE_LOOP_TIME) {
         share->time_ns[resource - SR_RESOURCE_APPLY_TIME] += amount;
     }
 }
 
+/* This keeps small calls from using up a share. It leaves time_ns unchanged, so they still earn
+ * time for the other identities. */
 void sr_share_credit_call(struct sr_share *share, enum sr_resource resource)
 {
     share->quotas[resource].used -= SR_SHARE_FREE_CALL_NS;
 }
 
+/* The only application of a cluster may use the entire capacity. Shares apply when another identity
+ * is active, or another user has permissions for keys; `applications` includes this one if it is
+ * such a user. A user without a role has no reason to use much, and is limited even when alone.
+ * Setting client.share_percent to 0 turns shares off. The account without a name combines all
+ * unidentified callers, and refreshes compute no limits for it. */
 bool sr_share_is_limited(const struct sr_share *share)
 {
     enum sr_identity_kind kind = share->kind;
@@ -143,6 +166,8 @@ bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys)
     if (!sr_share_is_limited(share)) {
         return true;
     }
+    /* Expiring a lease takes apply time without any call that could be delayed. The test
+     * precedes the addition, so that a lease with more keys than the limit can still expire. */
     if (share->expiring_keys >= SR_SHARE_EXPIRING_KEYS_MAX) {
         sr_share_report(share, SR_RESOURCE_APPLY_TIME);
         return false;
