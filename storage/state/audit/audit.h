@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the replicated audit policy, and signs audit checkpoints and prune records (decision 0060).
+ * Gives the rest of a node access to the audit state, and signs statements about the audit log.
+ *
+ * The audit log is a replicated hash chain of blocks, whose entries record which caller did what
+ * (decision 0060). The audit state holds its settings, and marks how much of it has left the
+ * database. A hash chain alone does not reveal that it was rewritten or shortened, so the cluster
+ * signs two kinds of documents:
+ *
+ * - A checkpoint states the head of the chain. An export is verified against it.
+ * - A prune record states the last entry that was removed on purpose.
+ *
  * Any thread. storage/mvcc/audit/audit_table.h reads the entries.
  */
 #ifndef SR_STORAGE_STATE_AUDIT_AUDIT_H
@@ -11,32 +20,49 @@
 #include "storage/audit/block.h"
 #include "storage/mvcc/store.h"
 
-/* Maximum number of blocks that one prune record removes. One flush deletes them all. */
+/* Maximum number of blocks that a node selects for one prune record. One flush deletes them all, so
+ * this bounds the work of that flush. Further blocks are left for the next record. */
 #define SR_AUDIT_PRUNE_BLOCKS_MAX 20000
 
-/* Returns the epoch of the audit state; 0 if auditing was never enabled. Costs one atomic read. */
+/* Returns the epoch of the audit state, which increases with each change of that state, or 0 if
+ * there is none. It costs one atomic read, so a caller can cheaply check whether its copy is
+ * current. */
 uint64_t sr_store_audit_epoch(const struct sr_store *store);
 
-/* Returns a reference to the audit state (proto/shared.h), which always has a policy. */
+/* Returns a reference to the audit state (proto/shared.h), which the caller releases. It always has
+ * a policy: a store that was never audited yields a default with auditing disabled, so callers need
+ * no test for NULL. A change replaces the state instead of editing it, so the caller can read this
+ * version without a lock. */
 const Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
 
-/* Returns the entries that were moved to the backup targets and have not expired. Its base is the
- * last expired entry, also if it is empty. */
+/* Returns the span of entries that were moved to the backup targets to save space, and have not
+ * expired. Its base is the last expired entry, even if the span is empty. Backups state this span,
+ * and the targets are checked against it, so that a lost entry cannot pass for an expired one. */
 struct sr_audit_span sr_store_audit_moved(struct sr_store *store);
 
-/* Appends a signed checkpoint of this node's copy to @out, or nothing if the log is empty.
- * SR_NOT_FOUND: the cluster has no signing key yet, or the audit state changed concurrently.
- * SR_REJECTED, SR_LIMIT: retry. Any other error means that the store has failed. */
+/* Appends a signed checkpoint of this node's copy to @out, or nothing if the database has no audit
+ * entries, and so no head to state. SR_NOT_FOUND: the cluster has no signing key yet, or the audit
+ * state changed concurrently. SR_REJECTED: entries were pruned during the read. SR_LIMIT: the store
+ * cannot serve the read now. Retry after any of these. SR_CORRUPT and SR_IO fail the store, because
+ * they concern the whole database. An error in signing is only returned. A concurrent change needs
+ * a retry because the checkpoint could otherwise combine a prune record with a chain that starts
+ * elsewhere. */
 int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
                              struct sr_err *err);
 
-/* Appends a signed prune record for the oldest blocks that have expired at @now_ms, up to entry
- * @until_max. Appends nothing if pruning is not yet worthwhile. Reads the disk, and fails as
- * above. */
+/* Appends to @out a signed prune record for the oldest blocks that are older than @retention_ms at
+ * @now_ms (since 1970). The record ends at or before entry @until_max, with which the caller
+ * protects entries that are not backed up yet. Nothing is removed until the record is applied as a
+ * command, so that all members keep the same chain. A second member, if there is one, must agree,
+ * so that one wrong clock cannot expire the log. The removal adds an entry itself, so this function
+ * appends nothing until the oldest block in the database is overdue by a sixteenth of
+ * @retention_ms, or by a day if that is less. Entries that were moved to the backup targets expire
+ * first, in groups and without that delay. Reads the disk, and fails as above. */
 int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
                                uint64_t until_max, struct sr_buf *out, struct sr_err *err);
 
-/* Refreshes the store's metrics. */
+/* Sets the gauge that shows whether auditing is enabled. Apply does not set it, so the node's
+ * controller calls this periodically. */
 void sr_audit_update_metrics(struct sr_store *store);
 
 #endif

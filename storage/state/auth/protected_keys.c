@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Collects the protected prefixes, and derives their ranges and the ranges between them.
+ * Computes the protected keys, which even the role root may not access without a grant (decision
+ * 0216). It collects their prefixes, turns those into joined ranges, and lists the ranges between
+ * them, which are what root gets.
+ *
+ * The prefixes are those whose reads are audited, and those of the subject patterns, which select
+ * the records of persons. A pattern counts only up to its first star. That may protect more keys
+ * than it matches, but one lookup then decides about a range, whichever keys exist.
  *
  * The prefixes are read from the stored settings, which are in canonical form. Unpacking the whole
  * policy would be too slow, because its record also changes with every step of an index build.
@@ -13,8 +19,11 @@
 #include "base/check.h"
 #include "proto/access_change.h"
 
+/* No record has the empty key, so this is the lowest one. As a range end, it means no end. */
 static const uint8_t first_key[] = {0};
 
+/* Skips duplicates, which are normal: the policy and the erasure state usually have the same
+ * patterns. */
 static void add_prefix(struct sr_protected_keys *keys, const char *text, size_t size)
 {
     const struct sr_bytes prefix = {(const uint8_t *)text, size};
@@ -23,17 +32,21 @@ static void add_prefix(struct sr_protected_keys *keys, const char *text, size_t 
             return;
         }
     }
+    /* Both states are validated, and the maximum is the sum of the limits of their lists. */
     sr_check(keys->prefix_count < SR_PROTECTED_PREFIXES_MAX);
     keys->prefixes[keys->prefix_count++] = prefix;
 }
 
+/* Each entry of a list is a setting of its own, with a path such as "erasure.subjects[0]". The
+ * bracket excludes a setting whose name merely begins like @list. */
 static bool is_entry_of(const Strongroom__V1__PolicySetting *setting, const char *list)
 {
     size_t size = strlen(list);
     return strncmp(setting->path, list, size) == 0 && setting->path[size] == '[';
 }
 
-/* Replaces the borrowed prefixes by copies, and lists their ranges. */
+/* Replaces the borrowed prefixes by copies, so that the result can outlive the states, and lists
+ * their ranges. That takes two passes, because appending can reallocate the buffer. */
 static void list_ranges(struct sr_protected_keys *keys)
 {
     size_t end_sizes[SR_PROTECTED_PREFIXES_MAX];
@@ -48,6 +61,8 @@ static void list_ranges(struct sr_protected_keys *keys)
         struct sr_bytes prefix = {at, keys->prefixes[i].size};
         struct sr_bytes end = {at + prefix.size, end_sizes[i]};
         keys->prefixes[i] = prefix;
+        /* An empty prefix protects all keys, and so begins at the lowest. The end of a prefix is
+         * never empty, so this is never a single key, which would need a buffer for its end. */
         keys->range_list[i] = sr_key_range_of(
             prefix.size > 0 ? prefix : (struct sr_bytes){first_key, sizeof(first_key)}, end, NULL);
         at += prefix.size + end.size;
@@ -56,21 +71,28 @@ static void list_ranges(struct sr_protected_keys *keys)
     sr_key_ranges_join(&keys->ranges);
 }
 
+/* Lists the gaps between the joined ranges. They are merged with the grants of root's users, so
+ * that one request can span both, and the checks need no exception for that role. */
 static void list_others(struct sr_protected_keys *keys)
 {
     struct sr_bytes begin = {first_key, sizeof(first_key)};
     keys->others.list = keys->other_list;
     for (size_t i = 0; i < keys->ranges.count; i++) {
         const struct sr_key_range *range = &keys->ranges.list[i];
+        /* No gap precedes a range that begins at the lowest key, as that of an empty prefix
+         * does. */
         if (sr_bytes_compare(begin, range->begin) < 0) {
             keys->other_list[keys->others.count++] =
                 (struct sr_key_range){.begin = begin, .end = range->begin};
         }
+        /* All remaining keys are protected, so no range follows. */
         if (range->is_open) {
             return;
         }
         begin = range->end;
     }
+    /* The checks ignore the end of an open range. It is set to etcd's notation for no end, because
+     * the API reports these ranges as the permissions of root. */
     keys->other_list[keys->others.count++] = (struct sr_key_range){
         .begin = begin, .end = {first_key, sizeof(first_key)}, .is_open = true};
 }
@@ -104,6 +126,8 @@ void sr_protected_keys_free(struct sr_protected_keys *keys)
     }
 }
 
+/* Lets the caller keep the permissions that it has computed from @a. The same prefixes in another
+ * order count as different, which only costs computing them again. */
 bool sr_protected_keys_equal(const struct sr_protected_keys *a, const struct sr_protected_keys *b)
 {
     bool is_equal = a->prefix_count == b->prefix_count;
@@ -113,11 +137,14 @@ bool sr_protected_keys_equal(const struct sr_protected_keys *a, const struct sr_
     return is_equal;
 }
 
+/* An index or a compression dictionary reveals facts about the records of its pattern, so it needs
+ * protection if any of them may be protected. */
 bool sr_protected_keys_overlap_pattern(const struct sr_protected_keys *keys, const char *pattern)
 {
     size_t size = strcspn(pattern, "*");
     for (size_t i = 0; i < keys->prefix_count; i++) {
         struct sr_bytes prefix = keys->prefixes[i];
+        /* Two prefixes have keys in common exactly if the shorter one begins the longer one. */
         if (memcmp(prefix.data, pattern, prefix.size < size ? prefix.size : size) == 0) {
             return true;
         }

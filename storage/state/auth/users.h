@@ -6,6 +6,16 @@
  * A struct sr_access caches one version of the users, the sessions, the protected keys, and the
  * emergency accesses. It belongs to one thread, which refreshes it before each query. That costs
  * four atomic reads when nothing has changed.
+ *
+ * Users, roles, and permissions are etcd's. A session is the replicated result of a login with a
+ * password, and has only the hash of its token. Strongroom adds these terms:
+ *
+ * - Protected keys are those of subjects (persons) and of audited prefixes. The role root does not
+ *   cover them, so that administering the cluster does not include reading them.
+ * - An emergency access lets one administrator read one subject for a limited time.
+ * - Attribution is the end user and the purpose that a call states for the audit log.
+ *
+ * The queries about keys take a mutable struct, because they merge a user's ranges on first use.
  */
 #ifndef SR_STORAGE_STATE_AUTH_USERS_H
 #define SR_STORAGE_STATE_AUTH_USERS_H
@@ -24,19 +34,27 @@
 struct sr_access;
 struct sr_login_rules;
 
+/* Erasing is a right of its own, because it destroys a subject's key. Unlike a deletion, that also
+ * makes the history and the backups unreadable. */
 enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE, SR_RIGHT_ERASE };
 
+/* Returns a cache without users, in which authentication is disabled until it is refreshed. */
 struct sr_access *sr_access_new(void);
 void sr_access_free(struct sr_access *access); /* accepts NULL */
-/* Loads what @store has published. */
+/* Loads what the apply thread has published in @store for the other threads. It takes a lock only
+ * if something has changed. */
 void sr_access_refresh(struct sr_access *access, struct sr_store *store);
-/* Apply thread: loads the state after the last command, without the sessions. */
+/* Apply thread: loads the state after the last command, even if it is not published yet, so that
+ * all members authorize the next command alike. It omits the sessions, because a command names its
+ * user, and has no token. */
 void sr_access_follow(struct sr_access *access, const struct sr_store *store);
 
 /* Identifies the users and the policy that decide about writes. It is the same for the same state
- * in every thread, so a shared cache can hold it. */
+ * in every thread, so the threads can share their checks of a lease's keys, which are valid for one
+ * version. */
 uint64_t sr_access_version(const struct sr_access *access);
-/* Counts the updates of @access that may have changed a permission, also that of an emergency. */
+/* Counts the updates of @access that may have changed a permission, also that of an emergency. Open
+ * watches are authorized again when it changes. Values of different caches are not comparable. */
 uint64_t sr_access_updates(const struct sr_access *access);
 
 /* What the functions below return is valid until the next sr_access_refresh or sr_access_follow. */
@@ -50,16 +68,19 @@ const Strongroom__Role *sr_access_role(const struct sr_access *access, const cha
 
 struct sr_user_session {
     const Strongroom__Session *record;
-    /* The token's last use as known to the owner of the struct sr_access, which updates it. It is
-     * kept across refreshes while the replicated time is earlier. */
+    /* The token's last use as known to the owner of the struct sr_access, which updates it. Uses
+     * are replicated with a delay, so it is kept across refreshes while the replicated time is
+     * earlier. Otherwise a token that is in use could expire as idle. */
     uint64_t used_ms;
 };
 /* The session of the token with this hash. NULL: there is none. */
 struct sr_user_session *sr_access_session(const struct sr_access *access,
                                           const uint8_t token_sha256[SR_SESSION_TOKEN_BYTES]);
-/* Returns all sessions, sorted by id. */
+/* Returns all sessions, sorted by id. A node goes through them to replicate the uses that it has
+ * seen, so that other nodes do not expire those tokens as idle. */
 const struct sr_user_session *sr_access_sessions(const struct sr_access *access, size_t *ret_count);
-/* Whether the last login of @user has failed. */
+/* Whether @user has a count of failed logins. Only a replicated login resets that count, so a node
+ * must then not respond to a login with a cached token. */
 bool sr_access_has_failed(const struct sr_access *access, const char *user);
 /* Whether @user is locked out under @rules at wall time @now_ms. */
 bool sr_access_is_locked(const struct sr_access *access, const struct sr_login_rules *rules,
@@ -72,31 +93,43 @@ bool sr_access_is_root(const struct sr_access *access, const char *user);
 /* Whether @caller has @right for all keys from @key to @range_end, as a Range names them. All
  * permissions of the user count together. An empty @key is the first one. The role root may read
  * and write the keys that are not protected, and an open emergency access permits reading its
- * subject. No user has any right if a rule requires attribution and the call lacks it. */
+ * subject. The latter requires a certificate, because another administrator may have chosen the
+ * user's password. No user has any right if a rule requires attribution and the call lacks it. This
+ * does not check whether authentication is enabled. */
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end);
-/* Whether @caller has the permission to read at least one of these keys. */
+/* Whether @caller has the permission to read at least one of these keys. An index lookup requires
+ * that, because even its duration reveals whether a value exists. Attribution is not checked. */
 bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
                          struct sr_bytes key, struct sr_bytes range_end);
 /* Whether authentication is enabled, some keys that begin like @pattern are protected, and @caller
- * may not read all that do. Whatever is derived from those records must then be withheld from it.
- * Only the part of @pattern before its first star counts. A NULL @caller has no permissions. */
+ * may not read all that do. Whatever is derived from those records, such as an index or a
+ * compression dictionary, must then be withheld from it. Only the part of @pattern before its first
+ * star counts, because permissions are ranges, and the keys of a pattern are not. A NULL @caller
+ * has no permissions. */
 bool sr_access_withholds(struct sr_access *access, const Strongroom__Caller *caller,
                          const char *pattern);
-/* Whether @caller may read all keys that begin like @pattern, in the same sense. */
+/* Whether @caller may read all keys that begin like @pattern, in the same sense. It also applies to
+ * keys that are not protected, and selects the indexes that are listed for an ordinary user. */
 bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller *caller,
                              const char *pattern);
-/* Whether a rule of @caller requires attribution for any of these keys, and the call lacks it. For
- * calls that an administrator may make without a permission on the keys. */
+/* Whether a rule of @caller requires attribution for any of these keys, and the call lacks it. An
+ * administrator may make some calls without a permission on the keys. Those bypass
+ * sr_access_permits, and would evade the rule without this check. */
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                  struct sr_bytes key, struct sr_bytes range_end);
 /* The same for the keys of @subject, which is a prefix. */
 bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                          ProtobufCBinaryData subject);
-/* Whether @caller may erase @subject, which is a prefix. */
+/* Whether a rule of its roles lets @caller erase @subject, which is a prefix that ends with a
+ * slash. The roles of root and of privacy officers need no such rule, and sr_access_authorize
+ * checks them separately. */
 bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
                              ProtobufCBinaryData subject);
-/* Whether @caller has all permissions that the request needs, in both branches of a transaction. */
+/* Whether @caller has all permissions that the request needs. Both branches of a transaction count,
+ * because its compares have not run yet. A compare, and a write with prev_kv, need the permission
+ * to read, because they reveal facts about their keys. A request with an empty key passes, and is
+ * left for validation to reject. */
 bool sr_access_permits_range(struct sr_access *access, const Strongroom__Caller *caller,
                              const Etcdserverpb__RangeRequest *request);
 bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *caller,
@@ -106,14 +139,24 @@ bool sr_access_permits_delete(struct sr_access *access, const Strongroom__Caller
 bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__TxnRequest *request);
 
-/* Returns SR_API_NONE if the previously authenticated @caller is still valid, or else the error. */
+/* Returns SR_API_NONE if the previously authenticated @caller is still valid, or else the error. It
+ * becomes invalid if its user is deleted, or if the password that it has used is changed. That can
+ * happen while its command waits for its place in the Raft log. */
 enum sr_api_error sr_access_identify(const struct sr_access *access,
                                      const Strongroom__Caller *caller);
 /* Whether a privacy officer may send @command. It may confirm and cancel only some kinds of
- * actions, which the state determines (storage/state/policy/pending_command.c). */
+ * actions, which the state determines (storage/state/policy_change/pending_command.c). That role
+ * handles erasures, legal holds, and purges without the other powers of an administrator. */
 bool sr_command_is_for_privacy_officers(const Strongroom__Command *command);
-/* Returns SR_API_NONE if the caller of @command may have it applied, or else the error. Commands
- * without a caller originate from a node itself. */
+/* Returns SR_API_NONE if the caller of @command may have it applied, or else the error. The
+ * receiving node calls this so that unauthorized clients cannot fill the Raft log. Apply calls it
+ * again, because a permission may have been revoked since.
+ *
+ * Logins always pass, and so does everything while authentication is disabled. A lease command
+ * passes for any valid user, because its keys are in the store, and are checked separately. A
+ * command without a caller counts as a node's own, and passes unless it is of a kind that only
+ * clients send, such as a put. A client cannot pose as a node, because the receiving node fills in
+ * the caller. */
 enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command);
 
 #endif

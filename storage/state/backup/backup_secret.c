@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Rotates the backup secret when it is due, or when a member is removed, since that member's disk
- * still holds it (decision 0041). Later backups are encrypted and signed with the new secret. The
- * catalog keeps the public halves of retired secrets.
+ * Records the rotations of the backup secret in the catalog. The secret has a key that signs
+ * backups and a key that wraps their encryption keys. It is rotated when it is due, on request,
+ * after a promotion, and when a member is removed, since an attacker with that member's disk could
+ * otherwise read and forge later backups (decision 0041).
+ *
+ * The catalog keeps the public parts of retired secrets. With them, the cluster still recognizes
+ * its older backups, and can delete them without endangering those of another cluster. It can no
+ * longer decrypt them. All functions are pure.
  */
 #include <string.h>
 
@@ -12,7 +17,9 @@
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
 
-/* The next catalog under construction, with storage for the fields that change. */
+/* The next catalog under construction, with storage for the fields that change. Other threads share
+ * the current catalog, so it is not edited in place. Keys are copied because protobuf-c's fields
+ * cannot point to const bytes. */
 struct next {
     Strongroom__BackupCatalog catalog;
     Strongroom__BackupRetiredKey retired; /* the key being retired */
@@ -31,7 +38,10 @@ static ProtobufCBinaryData copy(uint8_t *to, const uint8_t *from, size_t size)
     return (ProtobufCBinaryData){size, to};
 }
 
-/* Drops the oldest retired key if the list is full. */
+/* Appends the current key to the retired ones, with its @signature over its successor. A full list
+ * drops its oldest key. If it blocked the rotation instead, an attacker could use up the rotations,
+ * and prevent the one that follows the attack (decision 0214). The signatures lead a restore that
+ * trusts an earlier key to the current one. */
 static void retire_current_key(struct next *next, const Strongroom__BackupCatalog *catalog,
                                const uint8_t signature[SR_SIGNATURE_BYTES])
 {
@@ -49,6 +59,9 @@ static void retire_current_key(struct next *next, const Strongroom__BackupCatalo
     next->catalog.n_retired_keys = count + 1;
 }
 
+/* Records up to which sequence the backups of each chain may use a retired secret. That is the last
+ * claimed sequence and not the last completed one, because an upload in progress has the old
+ * secret. */
 static void record_rotation(struct next *next, const Strongroom__BackupCatalog *catalog)
 {
     for (size_t i = 0; i < catalog->n_chain; i++) {
@@ -59,6 +72,8 @@ static void record_rotation(struct next *next, const Strongroom__BackupCatalog *
     next->catalog.chain = next->chains;
 }
 
+/* Every new catalog must have the next epoch. The store counts the versions that it installs, but
+ * takes the count from this field when it loads one, and the two must agree. */
 static enum sr_api_error pack_next(Strongroom__BackupCatalog *next, struct sr_buf *ret_packed)
 {
     next->epoch++;
@@ -74,13 +89,15 @@ enum sr_api_error sr_backup_rotate_secret(const Strongroom__BackupCatalog *catal
                                           struct sr_buf *ret_packed)
 {
     struct next next = {.catalog = *catalog};
+    /* A rotation names exactly one cause: the removed member, or the key to replace. That makes a
+     * repeated proposal recognizable. */
     if (rotation->replaces_key.len != (rotation->removed == 0 ? SR_SIGNING_BYTES : 0)) {
         return SR_API_BACKUP_INVALID;
     }
     if (rotation->removed == 0
             ? memcmp(rotation->replaces_key.data, catalog->public_key.data, SR_SIGNING_BYTES) != 0
             : catalog->rotated_for == rotation->removed) {
-        return SR_API_NONE; /* already rotated by another leader */
+        return SR_API_NONE; /* this rotation has already happened */
     }
     if (sr_backup_is_own_signer(catalog, secret->public_key)) {
         return SR_API_BACKUP_INVALID; /* a removed member may have this secret */
@@ -90,13 +107,24 @@ enum sr_api_error sr_backup_rotate_secret(const Strongroom__BackupCatalog *catal
     next.catalog.public_key = copy(next.public_key, secret->public_key, SR_SIGNING_BYTES);
     next.catalog.wrapping_key_id =
         copy(next.wrapping_key_id, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    /* Clients can read the catalog, so it has only a digest of the secret. */
     next.catalog.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
+    /* Another kind of rotation keeps the ID, or the last removal would appear to need its rotation
+     * again. */
     next.catalog.rotated_for = rotation->removed == 0 ? catalog->rotated_for : rotation->removed;
+    /* This command has no time. A later one sets it, with sr_backup_set_secret_time. */
     next.catalog.secret_created_ms = 0;
+    /* A promotion sets this flag, because the old cluster has the secret too. Scheduled backups
+     * wait until it is cleared. */
     next.catalog.awaits_rotation = false;
+    /* A standby that is promoted before it receives this rotation has only the retired key, so that
+     * stays trusted as the ancestor of a successor's key (successor.h). The count is used to index
+     * the retired keys, and must not exceed their number. */
     next.catalog.unconfirmed_keys += catalog->unconfirmed_keys < next.catalog.n_retired_keys;
     if (rotation->removed != 0) {
-        next.catalog.unconfirmed_keys = 0; /* the removed member has them */
+        /* The removed member has the retired keys. If they stayed trusted, a thief of its disk
+         * could use them to announce a successor, and so to stop this cluster. */
+        next.catalog.unconfirmed_keys = 0;
     }
     return pack_next(&next.catalog, ret_packed);
 }
@@ -115,13 +143,18 @@ enum sr_api_error sr_backup_set_secret_time(const Strongroom__BackupCatalog *cat
 {
     Strongroom__BackupCatalog next = *catalog;
     next.secret_created_ms = secret_ms;
+    /* The uses of a secret are counted from here. The first secret has encrypted all backups so
+     * far. */
     next.completed_before = catalog->n_retired_keys == 0 ? 0 : count_completed(catalog);
+    /* The first time stays. A repeated command would otherwise postpone the next rotation. */
     return catalog->secret_created_ms != 0 ? SR_API_NONE : pack_next(&next, ret_packed);
 }
 
 uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog)
 {
     uint64_t count = count_completed(catalog);
+    /* Between a rotation and the command that sets its time, completed_before is still that of the
+     * previous secret. The count can also fall below it, when a target is removed. */
     bool is_known = catalog->secret_created_ms != 0 || catalog->n_retired_keys == 0;
     return is_known && count > catalog->completed_before ? count - catalog->completed_before : 0;
 }
@@ -137,6 +170,8 @@ bool sr_backup_is_own_signer(const Strongroom__BackupCatalog *catalog,
     return memcmp(catalog->public_key.data, public_key, SR_SIGNING_BYTES) == 0;
 }
 
+/* The signature of a backup is in its manifest. An interrupted upload leaves an archive without
+ * one, which only the wrapping key identifies as this cluster's. */
 bool sr_backup_is_own_archive(const Strongroom__BackupCatalog *catalog, struct sr_bytes head)
 {
     for (size_t i = 0; i < catalog->n_retired_keys; i++) {
@@ -147,6 +182,9 @@ bool sr_backup_is_own_archive(const Strongroom__BackupCatalog *catalog, struct s
     return sr_archive_is_wrapped_by(head, catalog->wrapping_key_id.data);
 }
 
+/* The cluster keeps only the current secret. This errs toward false for a backup that was claimed
+ * before a rotation and encrypted after it. Commands never leave an entry without its chain, but
+ * the validation of a catalog does not check that. */
 bool sr_backup_can_decrypt(const Strongroom__BackupCatalog *catalog,
                            const Strongroom__BackupEntry *entry)
 {

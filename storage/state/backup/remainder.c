@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compares the two lists of digests in the catalog, and applies the commands that change them.
+ * Decides whether a superseded cluster's backups have anything that this cluster lacks. Such
+ * backups are a remainder, and their subject keys must not be deleted (decision 0205). A remainder
+ * is unread if it may even have unknown changes of access, such as a legal hold. That blocks all
+ * erasures.
+ *
+ * The catalog has two lists of manifest digests. A survey, in which a member lists a target,
+ * reports the newest backups there in `superseded`. Takeovers, merges, and discards add what they
+ * have dealt with to `inherited`. A digest that is only in the first list is unread. So an entry
+ * that drops out of a full `inherited` can only cause more to be kept. Digests are compared, and
+ * not revisions, because a cluster whose disks were rolled back reuses its revisions.
  */
 #include "storage/state/backup/remainder.h"
 
@@ -42,10 +51,14 @@ enum sr_remainder sr_backup_remainder_of_digest(const Strongroom__BackupCatalog 
     if (inherited == NULL) {
         return SR_REMAINDER_UNREAD;
     }
+    /* A merge, or a restore to an earlier point, takes a backup's changes of access without all of
+     * its records. That backup no longer blocks erasures, but its subject keys are still needed. */
     return inherited->has_records ? SR_REMAINDER_NONE : SR_REMAINDER_RECORDS;
 }
 
-/* Without any manifest, there is nothing to restore, and so nothing to lose. */
+/* Returns the worst result of the newest backups. A manifest is chained to the earlier ones, so
+ * those need no check. Without any manifest, there is nothing to restore, and so nothing to
+ * lose. */
 enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
                                       const Strongroom__SupersededBackups *backups)
 {
@@ -58,8 +71,9 @@ enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
     return remainder;
 }
 
-/* A takeover that has read every source after its announcement has all witnessed changes. So only
- * one that has missed a source must wait for the survey. */
+/* A takeover that has read every source after announcing itself has every change of access that the
+ * old cluster has reported as safe. So only one that has missed a source must assume the worst of a
+ * target until it is surveyed. */
 bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target)
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
@@ -71,6 +85,9 @@ bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *
     return has_unread;
 }
 
+/* Computes has_missed_sources for a cluster that takes over from the one with @catalog. That
+ * takeover does not read the backups of still earlier clusters, so what is unread here counts as
+ * missed there. */
 bool sr_backup_has_missed_sources(const Strongroom__BackupCatalog *catalog)
 {
     bool has_missed = catalog->has_missed_sources;
@@ -84,16 +101,20 @@ bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
                               const Strongroom__BackupCatalog *catalog,
                               const struct sr_config_backup *backup)
 {
+    /* A rehearsal, a cluster that was created as an exercise, never surveys its targets, so it
+     * would wait forever. Its erasures destroy only its own copy. */
     if (membership->rehearsal != NULL) {
         return false;
     }
-    /* Also at a target that the policy has dropped. Only a discard gives a remainder up, because
-     * only that gets consent to the loss of its holds. */
+    /* A known remainder counts even at a target that the policy has dropped. Only a discard gives
+     * it up, because only that gets the operator's consent to the loss of its holds. */
     for (size_t i = 0; i < catalog->n_superseded; i++) {
         if (sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD) {
             return true;
         }
     }
+    /* This adds the targets that are not surveyed yet. Only the policy lists all of those, because
+     * a target has no chain before its first claim. */
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
         if (sr_backup_has_unread(catalog, backup->targets[i].name)) {
             return true;
@@ -104,12 +125,14 @@ bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
 
 /* ---- Lists of inherited backups ---- */
 
-/* Returns an unused slot, which is not in the list. */
+/* Returns an unused slot, which is not in the list. A full list gives up its oldest entry. Only the
+ * pointers move, because each entry points to the digest in its own slot. */
 static struct sr_inherited_slot *take_slot(struct sr_inherited *inherited)
 {
     if (inherited->count < SR_INHERITED_MAX) {
         return &inherited->slots[inherited->count];
     }
+    /* Once a slot has been reused, the order of the slots is no longer that of the list. */
     struct sr_inherited_slot *oldest = inherited->slots;
     while (&oldest->entry != inherited->list[0]) {
         oldest++;
@@ -126,8 +149,11 @@ void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struc
 {
     Strongroom__InheritedBackup *known = find_digest(inherited->list, inherited->count, sha256);
     if (known != NULL) {
+        /* A later merge of only the changes of access does not undo that the records were taken or
+         * discarded. */
         known->has_records = known->has_records || has_records;
     } else if (sha256.size == SR_SHA256_BYTES) {
+        /* A chain without a backup has an empty digest, which the check of the size skips. */
         struct sr_inherited_slot *slot = take_slot(inherited);
         memcpy(slot->sha256, sha256.data, SR_SHA256_BYTES);
         strongroom__inherited_backup__init(&slot->entry);
@@ -147,13 +173,16 @@ void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedB
     }
 }
 
-/* A backup is recorded after the state that it has, so a log with its record has all of it. */
+/* The catalog records a backup only after the state that the backup contains. So a cluster that
+ * continues a log with that record has all of the backup's contents, without reading it. */
 void sr_inherited_add_catalog(struct sr_inherited *inherited,
                               const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
 {
     sr_inherited_add_all(inherited, catalog->inherited, catalog->n_inherited);
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
+        /* The ID is used to find the objects, so it is the one in their names. That differs from
+         * @cluster_id if another signer's backups were at the target first. */
         sr_inherited_add(inherited, sr_backup_prefix_id(catalog, chain->target, cluster_id),
                          sr_bytes_from(chain->last_manifest_sha256), true);
     }
@@ -161,6 +190,8 @@ void sr_inherited_add_catalog(struct sr_inherited *inherited,
 
 /* ---- Apply ---- */
 
+/* An entry for another target would escape its replacement by the next survey of @target. The
+ * limits bound the size of the catalog, which each change stores again. */
 static bool is_valid_entry(const Strongroom__SupersededBackups *backups, const char *target)
 {
     bool is_valid = backups->cluster_id != 0 && strcmp(backups->target, target) == 0 &&
@@ -183,6 +214,8 @@ static enum sr_api_error replace_entries(const Strongroom__BackupCatalog *catalo
         ret[count] = catalog->superseded[i];
         count += strcmp(catalog->superseded[i]->target, survey->target) != 0;
     }
+    /* Unlike `inherited`, this list cannot drop entries, because a forgotten one may be an unread
+     * remainder that must block erasures. */
     if (survey->n_superseded > SR_SUPERSEDED_MAX - count) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
@@ -200,6 +233,7 @@ enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *cata
                                            const Strongroom__BackupSurvey *survey,
                                            struct sr_buf *ret_packed)
 {
+    /* The chain of full backups is needed because it stores whether the target is surveyed. */
     const Strongroom__BackupChain *old = sr_backup_chain(catalog, survey->target, SR_ARCHIVE_FULL);
     if (old == NULL) {
         return SR_API_BACKUP_NOT_FOUND;
@@ -210,8 +244,9 @@ enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *cata
     if (error != SR_API_NONE) {
         return error;
     }
-    /* A member that has just started needs a timeout to see that the other clusters are silent. Its
-     * survey must not stop the erasures again. */
+    /* A survey is final if none of the other clusters was still running, and so could add a backup.
+     * A member that has just started needs a timeout to see that. Its survey must not stop the
+     * erasures again. */
     Strongroom__BackupChain chain = *old;
     chain.is_surveyed = old->is_surveyed || survey->is_final;
     Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
@@ -236,6 +271,8 @@ void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
     next.epoch++;
     next.inherited = all->list;
     next.n_inherited = all->count;
+    /* Merges and discards pass false. They deal only with known backups, so they must not end the
+     * wait for a target that is not surveyed yet. */
     next.has_missed_sources = catalog->has_missed_sources || has_missed_sources;
     sr_message_append(ret_packed, &next.base);
 }

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Encodes the records, internal keys, chunks, and summaries of blobs.
+ * Encodes and encrypts the parts of blobs. A blob is a value that is too large for one command, and
+ * is stored in chunks under internal keys (format.h has the layout).
+ *
+ * Each blob has its own encryption key, which is stored only in the value of its record. So a move
+ * rewrites no chunk, and erasing the person to whom the record belongs makes the chunks unreadable
+ * too (decision 0175). Each chunk has a summary, which is its encrypted hash and size. With those,
+ * a node verifies an upload and computes its digest without reading the chunks.
  */
 #include "storage/state/blob/format.h"
 
@@ -22,6 +28,8 @@ void sr_blob_wipe(struct sr_blob *blob)
     sr_secret_wipe(blob, sizeof(*blob));
 }
 
+/* The ID appears in commands and internal keys. As a hash, it does not reveal the blob's key, and
+ * need not be stored with it. */
 static void set_id(struct sr_blob *blob)
 {
     uint8_t hash[SR_DIGEST_BYTES];
@@ -29,9 +37,12 @@ static void set_id(struct sr_blob *blob)
     memcpy(blob->id, hash, sizeof(blob->id));
 }
 
+/* The client sends the secret @upload with each call, so any node derives the same key, and none
+ * stores it during the upload. Another user or record gets another blob from the same secret. */
 void sr_blob_of_upload(struct sr_bytes upload, const char *user, struct sr_bytes key,
                        struct sr_blob *ret)
 {
+    /* Hashes have a fixed size, so no two pairs of a user and a key give the same bytes. */
     uint8_t owner[2 * SR_DIGEST_BYTES];
     sr_check(sr_digest_of(sr_bytes_of(user), owner) && sr_digest_of(key, owner + SR_DIGEST_BYTES));
     sr_check(sr_hkdf(upload, (struct sr_bytes){owner, sizeof(owner)},
@@ -39,6 +50,8 @@ void sr_blob_of_upload(struct sr_bytes upload, const char *user, struct sr_bytes
     set_id(ret);
 }
 
+/* The value is a descriptor in text, which ordinary reads return, and a binary trailer, which they
+ * omit. The trailer repeats the digest and the size, so unpacking parses no text. */
 size_t sr_blob_pack(const struct sr_blob *blob, uint8_t out[SR_BLOB_VALUE_BYTES_MAX])
 {
     char digest[2 * SR_DIGEST_BYTES + 1];
@@ -60,6 +73,8 @@ bool sr_blob_unpack(struct sr_bytes value, struct sr_blob *ret)
     memcpy(ret->digest, trailer + sizeof(ret->key), sizeof(ret->digest));
     ret->size = sr_get_u64(trailer + sizeof(ret->key) + sizeof(ret->digest));
     set_id(ret);
+    /* No larger blob can be published. The limit also keeps the numbers of chunks within the 32
+     * bits that the functions below use. */
     return sr_blob_chunk_count(ret) <= SR_BLOB_CHUNKS_MAX;
 }
 
@@ -71,6 +86,8 @@ struct sr_blob_name sr_blob_name(const uint8_t id[SR_BLOB_ID_BYTES], enum sr_blo
     struct sr_blob_name name = {.part = part, .number = number};
     char hex[2 * SR_BLOB_ID_BYTES + 1];
     memcpy(name.id, id, sizeof(name.id));
+    /* Numbers of fixed width sort in numeric order. Uploads have their own prefix, so that the
+     * search for expired ones need not pass all chunks. */
     snprintf(name.text, sizeof(name.text), "%s%s%c%016" PRIx64 "%08" PRIx32,
              part == SR_BLOB_UPLOAD ? SR_BLOB_UPLOADS : SR_BLOB_PARTS,
              sr_hex(id, SR_BLOB_ID_BYTES, hex), (int)part, number, sub);
@@ -89,6 +106,7 @@ bool sr_blob_name_parse(struct sr_bytes key, struct sr_blob_name *ret)
         return false;
     }
     *ret = sr_blob_name(id, key.data[part_at], sr_get_u64(numbers), sr_get_u32(numbers + 8));
+    /* Comparing with the encoded name also checks the prefix, and rejects any other spelling. */
     return sr_bytes_equal(key, sr_bytes_of(ret->text));
 }
 
@@ -101,7 +119,8 @@ static struct sr_gcm *cipher_of(const struct sr_blob *blob)
     return gcm;
 }
 
-/* @out starts with the nonce. */
+/* @out starts with the nonce, and gets the ciphertext and the tag after it. The kind and number of
+ * the part are authenticated, so that one part cannot be substituted for another. */
 static void encrypt_part(struct sr_gcm *gcm, enum sr_blob_part part, uint32_t number,
                          struct sr_bytes plain, uint8_t *out)
 {
@@ -116,12 +135,16 @@ static bool decrypt_part(struct sr_gcm *gcm, enum sr_blob_part part, uint32_t nu
 {
     uint8_t aad[5] = {(uint8_t)part};
     sr_put_u32(aad + 1, number);
+    /* No part is empty. A missing one has the size 0, from which the size of the nonce must not be
+     * subtracted. */
     return in.size > OVERHEAD_BYTES &&
            sr_gcm_decrypt(
                gcm, in.data, (struct sr_bytes){aad, sizeof(aad)},
                (struct sr_bytes){in.data + SR_GCM_NONCE_BYTES, in.size - SR_GCM_NONCE_BYTES}, out);
 }
 
+/* Returns the size before compression. @number must be below the count of chunks, or the
+ * subtraction can wrap around. */
 static size_t chunk_size(const struct sr_blob *blob, uint32_t number)
 {
     uint64_t left = blob->size - (uint64_t)number * SR_BLOB_CHUNK_BYTES;
@@ -137,6 +160,9 @@ void sr_blob_encrypt_chunk(const struct sr_blob *blob, uint32_t number, struct s
     sr_check(sr_digest_of(data, summary));
     sr_put_u32(summary + SR_DIGEST_BYTES, (uint32_t)data.size);
     sr_put_u32(summary + SR_DIGEST_BYTES + 4, number);
+    /* The summary's nonce is derived from all that is encrypted or authenticated. A retry thus has
+     * the same summary, which apply recognizes without the key, while different data never shares a
+     * nonce. The ciphertext overwrites the derived bytes after the nonce. */
     sr_check(sr_hkdf((struct sr_bytes){blob->key, sizeof(blob->key)},
                      sr_bytes_of("strongroom blob nonce"),
                      (struct sr_bytes){summary, sizeof(summary)}, ret_summary, NULL) == SR_OK);
@@ -144,6 +170,9 @@ void sr_blob_encrypt_chunk(const struct sr_blob *blob, uint32_t number, struct s
                  ret_summary);
 
     uint8_t *chunk = sr_buf_extend(out, data.size + OVERHEAD_BYTES);
+    /* The data is compressed into its final place, and encrypted there. Every read pays for
+     * decompression, so a frame must save an eighth. A larger one does not fit, and the data is
+     * then stored as it is. */
     uint8_t *frame = chunk + SR_GCM_NONCE_BYTES;
     size_t size =
         compressor != NULL ? sr_compress(compressor, NULL, data, frame, data.size / 8 * 7) : 0;
@@ -151,6 +180,8 @@ void sr_blob_encrypt_chunk(const struct sr_blob *blob, uint32_t number, struct s
         out->size -= data.size - size;
         data = (struct sr_bytes){frame, size};
     }
+    /* A retry can have other data, or be compressed differently. A nonce from the chunk's number
+     * would then be used for two plaintexts, which breaks GCM. */
     sr_random_bytes(chunk, SR_GCM_NONCE_BYTES);
     encrypt_part(gcm, SR_BLOB_CHUNK, number, data, chunk);
 }
@@ -159,6 +190,8 @@ int sr_blob_decrypt_chunk(const struct sr_blob *blob, uint32_t number, struct sr
                           struct sr_err *err)
 {
     SR_AUTO_PTR(sr_gcm_free) struct sr_gcm *gcm = cipher_of(blob);
+    /* decrypt_part checks the size too, but a missing chunk may have no buffer in which to compute
+     * the output's address. Decryption is in place, so @chunk is unusable after an error. */
     if (chunk->size <= OVERHEAD_BYTES ||
         !decrypt_part(gcm, SR_BLOB_CHUNK, number, sr_buf_bytes(chunk),
                       chunk->data + SR_GCM_NONCE_BYTES)) {
@@ -167,15 +200,20 @@ int sr_blob_decrypt_chunk(const struct sr_blob *blob, uint32_t number, struct sr
     }
     chunk->size -= SR_GCM_TAG_BYTES;
     sr_buf_consume(chunk, SR_GCM_NONCE_BYTES);
+    /* No flag marks compression, because a frame is always smaller than its data. */
     if (chunk->size == chunk_size(blob, number)) {
         return SR_OK;
     }
     SR_AUTO(sr_decompressor_close) struct sr_decompressor decompressor = {0};
+    /* The frame is moved out because @chunk receives the data. It is plaintext, so it is wiped. */
     SR_AUTO(sr_buf_wipe) struct sr_buf frame = SR_TAKE(*chunk);
     return sr_decompress(&decompressor, NULL, sr_buf_bytes(&frame), chunk_size(blob, number), chunk,
                          err);
 }
 
+/* The digest is the hash of the chunks' hashes. The summary of a missing chunk fails to decrypt.
+ * Every chunk but the last must be full, because reads compute its size from its number. Summaries
+ * beyond blob->size are not read. The caller detects surplus chunks by their count. */
 bool sr_blob_set_digest(struct sr_blob *blob, struct sr_bytes summaries)
 {
     SR_AUTO_PTR(sr_gcm_free) struct sr_gcm *gcm = cipher_of(blob);

@@ -1,17 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Defines how blobs are stored (decision 0175). Each blob has its own key, which is stored only in
- * the values of its records, after the descriptor. The rest is under internal keys, in which the
- * blob's ID and the numbers are hexadecimal:
+ * A blob is a value that is too large for one command. A client uploads it in chunks, and then
+ * publishes it as a record, for which ordinary reads return a short descriptor. The chunks are
+ * versions of internal keys, which clients do not see, so snapshots and backups copy them like any
+ * other version.
  *
- *    u ID                the upload: its TTL, or 0 once it is aborted, and sr_view_erased_epoch,
+ * This file defines how blobs are stored (decision 0175). Each blob has its own key, which is
+ * stored only in the values of its records, after the descriptor. The rest is under internal keys.
+ * Each is SR_INTERNAL_PREFIX, a letter, the blob's ID, the letter of the part, and two numbers. The
+ * ID and the numbers have 32, 16, and 8 hexadecimal digits:
+ *
+ *    u ID u 0 0          the upload: its TTL, or 0 once it is aborted, and sr_view_erased_epoch,
  *                        as two u32. Each new chunk rewrites it, so its version counts them
  *    b ID a REVISION SUB a reference: the key of the record that was put at this position
- *    b ID c NUMBER       a chunk: nonce, AES-256-GCM of the data or of a smaller zstd frame, tag
- *    b ID s GROUP        the summaries of a group of chunks, with zeros for a missing one
+ *    b ID c NUMBER 0     a chunk: nonce, AES-256-GCM of the data or of a smaller zstd frame, tag
+ *    b ID s GROUP 0      the summaries of a group of chunks, with zeros for a missing one
  *
- * A summary is a chunk's SHA-256 and size, encrypted likewise. Equal data gives an equal summary,
- * so apply recognizes a repeated write without the key. Thread-safe.
+ * A summary is a chunk's SHA-256 and size, encrypted likewise. The same data for the same chunk
+ * gives the same summary, so apply recognizes a repeated write without the key. Publishing verifies
+ * the upload from the summaries, without reading the chunks. Thread-safe.
+ *
+ * Because only its records have the blob's key, erasing the person to whom they belong makes the
+ * chunks unreadable, and a copy writes only a record and a reference. Chunks are kept while a
+ * reference or the upload exists. The epoch in an upload lets an erasure end it.
  */
 #ifndef SR_STORAGE_STATE_BLOB_FORMAT_H
 #define SR_STORAGE_STATE_BLOB_FORMAT_H
@@ -21,34 +32,50 @@
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/mvcc.h"
 
+/* Uploads have a prefix of their own, so that the frequent search for expired ones need not pass
+ * the keys of all blobs. */
 #define SR_BLOB_UPLOADS       SR_INTERNAL_PREFIX "u"
 #define SR_BLOB_PARTS         SR_INTERNAL_PREFIX "b"
 #define SR_BLOB_ID_BYTES      16
 #define SR_BLOB_SUMMARY_BYTES ((size_t)SR_GCM_NONCE_BYTES + SR_DIGEST_BYTES + 4 + SR_GCM_TAG_BYTES)
-#define SR_BLOB_GROUP_CHUNKS  128
-/* Of a record's stored value, and of what follows its descriptor. */
+/* Publishing reads one key for each group of summaries, and each new chunk rewrites its group. A
+ * smaller group would thus make publishing slower, and a larger one would make each chunk write
+ * more. */
+#define SR_BLOB_GROUP_CHUNKS 128
+/* The sizes of a record's stored value, and of the key, digest, and size after its descriptor. The
+ * descriptor has at most 116 bytes, with a size of 20 digits and the NUL that formatting adds, and
+ * the trailer has 72. */
 #define SR_BLOB_VALUE_BYTES_MAX 192
 #define SR_BLOB_TRAILER_BYTES   (SR_GCM_KEY_BYTES + SR_DIGEST_BYTES + 8)
 
 /* Contains a secret: declare it with SR_AUTO(sr_blob_wipe). */
 struct sr_blob {
     uint8_t key[SR_GCM_KEY_BYTES];
-    uint8_t id[SR_BLOB_ID_BYTES]; /* the start of the key's SHA-256 */
+    /* The start of the key's SHA-256. It names the blob in commands and internal keys, which must
+     * not reveal the key. */
+    uint8_t id[SR_BLOB_ID_BYTES];
+    /* The SHA-256 of the chunks' hashes, so that the summaries suffice to compute it. */
     uint8_t digest[SR_DIGEST_BYTES];
     uint64_t size;
 };
 void sr_blob_wipe(struct sr_blob *blob);
 
-/* Sets the key and ID for the secret @upload. Another @user or @key gets another blob. */
+/* Sets the key and ID for the secret @upload. Another @user or @key gets another blob. The client
+ * sends the secret with each call, so any node can continue an upload, and none stores its key. */
 void sr_blob_of_upload(struct sr_bytes upload, const char *user, struct sr_bytes key,
                        struct sr_blob *ret);
-/* Writes the stored value of a record of @blob, and returns its size. */
+/* Writes the stored value of a record of @blob, and returns its size. @out then contains the blob's
+ * key, and must be wiped. The trailer repeats the descriptor's digest and size, so that unpacking
+ * parses no text. */
 size_t sr_blob_pack(const struct sr_blob *blob, uint8_t out[SR_BLOB_VALUE_BYTES_MAX]);
-/* False: @value is not such a value. */
+/* Reads a value that sr_blob_pack has written. Returns false if it is shorter than the trailer,
+ * does not begin like a descriptor, or has too many chunks. The rest is not verified. */
 bool sr_blob_unpack(struct sr_bytes value, struct sr_blob *ret);
 
 /* ---- Internal keys ---- */
 
+/* The letters are stored in the keys. Garbage collection relies on their order: it must see a
+ * blob's references before its data, and skips to the end of the summaries. */
 enum sr_blob_part {
     SR_BLOB_REFERENCE = 'a',
     SR_BLOB_CHUNK = 'c',
@@ -60,26 +87,39 @@ struct sr_blob_name {
     uint8_t id[SR_BLOB_ID_BYTES];
     enum sr_blob_part part;
     uint64_t number; /* or the revision, or the group */
-    char text[80];   /* the key, NUL-terminated */
+    char text[80];   /* the key, which has 68 bytes, and a NUL; the rest is spare */
 };
 
+/* Returns the internal key of a part. @sub distinguishes the references of one revision, and is
+ * otherwise 0. The numbers have a fixed width, so that the keys sort in numeric order. */
 struct sr_blob_name sr_blob_name(const uint8_t id[SR_BLOB_ID_BYTES], enum sr_blob_part part,
                                  uint64_t number, uint32_t sub);
-/* False: @key is not one of these. */
+/* The inverse of sr_blob_name. Returns false if @key does not have that form. Garbage collection
+ * needs it because it finds the parts by scanning their keys. */
 bool sr_blob_name_parse(struct sr_bytes key, struct sr_blob_name *ret);
 
 /* ---- Chunks ---- */
 
-/* Appends the chunk for @data to @out. @compressor may be NULL. */
+/* Appends the chunk for @data to @out. Without @compressor, it is not compressed. @number is
+ * authenticated with the chunk and its summary, so that neither can be moved to another position.
+ * @data must not be empty, because decryption treats an empty chunk as missing. The chunk gets a
+ * random nonce, because a retry may be compressed differently, so only @ret_summary is
+ * repeatable. */
 void sr_blob_encrypt_chunk(const struct sr_blob *blob, uint32_t number, struct sr_bytes data,
                            struct sr_compressor *compressor, struct sr_buf *out,
                            uint8_t ret_summary[SR_BLOB_SUMMARY_BYTES]);
-/* Replaces @chunk with its data. SR_KEY: it is not authentic. */
+/* Replaces @chunk with its data. blob->size must be set, because a compressed chunk is recognized
+ * by being smaller than expected. SR_KEY: it is not the authentic chunk @number, or cannot be
+ * decompressed. It is decrypted in place, so its contents are unusable after an error. */
 int sr_blob_decrypt_chunk(const struct sr_blob *blob, uint32_t number, struct sr_buf *chunk,
                           struct sr_err *err);
-/* Sets blob->digest from the @summaries of all chunks. False: they do not match blob->size. */
+/* Sets blob->digest from the @summaries of all chunks. False: one is missing or not authentic, or
+ * their sizes do not match blob->size. Every chunk but the last must be full, because reads compute
+ * its size from its number. Surplus summaries are ignored, so the caller must check the count of
+ * chunks. */
 bool sr_blob_set_digest(struct sr_blob *blob, struct sr_bytes summaries);
 
+/* Rounds up without adding to the size, which may be unchecked input, and could overflow. */
 static inline uint64_t sr_blob_chunk_count(const struct sr_blob *blob)
 {
     return blob->size / SR_BLOB_CHUNK_BYTES + (blob->size % SR_BLOB_CHUNK_BYTES != 0);

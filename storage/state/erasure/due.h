@@ -3,6 +3,11 @@
  * Lists the subjects whose retention period has passed, for Erasure.ListDue (proto/erasure.proto).
  * Also finds the end of that period for the review of an erasure or a purge. Times are in
  * milliseconds since 1970.
+ *
+ * A subject is a person whose records share a key prefix. The policy's storage.retention gives key
+ * patterns a period, which starts at the subject's last put or delete. An erasure removes all of
+ * its records, so the longest period counts. Nothing here erases a subject or blocks an erasure: a
+ * court can order one before the period ends (decision 0226).
  */
 #ifndef SR_STORAGE_STATE_ERASURE_DUE_H
 #define SR_STORAGE_STATE_ERASURE_DUE_H
@@ -14,23 +19,38 @@ struct sr_change;
 struct sr_interval;
 
 /* Apply thread: records that @change cancels the erasure that was requested at the revision
- * @requested. Both rewrite the records, which must not restart their period. Fails only if the
- * store fails. */
+ * @requested. Both rewrite the records, which must not restart their period. Call it after
+ * rewriting at least one record, because the note is stored under the revision of @change, which
+ * advances only with the first event. Fails only if the store fails. */
 int sr_due_note_cancellation(struct sr_change *change, int64_t requested, struct sr_err *err);
 /* Reads one page in @view, with the work of one batch of a range, and appends the packed
  * ListDueResponse, without its header, to @body. SR_INVALID, without @err: @token is malformed. Any
- * other error means that the store has failed. */
+ * other error means that the store has failed. @token is empty for the first page. @policy must not
+ * be NULL. After an error, discard @body, which may have a part of the page. The work is bounded so
+ * that a large store does not occupy the thread for long, so a page can be empty and still have a
+ * successor.
+ *
+ * A hidden subject is not listed, because its erasure is already requested, nor is one with a legal
+ * hold, which cannot be erased. A rule must also cover the entire subject, or some records would
+ * have no period that could pass. Pass the earliest possible time as @now_ms, so that a jump of the
+ * clock lists no subject early. A listed subject can be written again, which an erasure detects
+ * with unchanged_since. */
 int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t now_ms,
                 struct sr_bytes token, struct sr_buf *body, struct sr_err *err);
 
 /* Apply thread: sets @ret_ms to the last put or delete in @keys, which are those of one subject, or
- * to 0 if it has no version. Fails only if the store fails. */
+ * to 0 if it has none. A delete that compaction removes does not count, because only some members
+ * still store it, and all must get the same result. Nor do the deletes of an earlier erasure, which
+ * are not writes of the subject. Fails only if the store fails. A request stores this time for its
+ * review, because the records are hidden by then. */
 int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
                       struct sr_err *err);
-/* Returns the longest period of any key of @subject, or 0. @policy may be NULL. Pure. */
+/* Returns the longest period of any key of @subject, or 0. @policy may be NULL. Pure. With 0, an
+ * erasure skips the scan for the last write. */
 uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subject);
 /* These return when the retention period of a subject or a record ends, or 0 if it has no period or
- * @last_write_ms is 0. @policy may be NULL. Pure. */
+ * @last_write_ms is 0. @policy may be NULL. Pure. The first is for an erasure. The second is for a
+ * purge, which affects one record, so only the rules for that key count. */
 uint64_t sr_subject_retained_until(const struct sr_policy *policy, struct sr_bytes subject,
                                    uint64_t last_write_ms);
 uint64_t sr_record_retained_until(const struct sr_policy *policy, struct sr_bytes key,

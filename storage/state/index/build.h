@@ -1,10 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creates, builds, and drops indexes. Their definitions are part of the policy record.
+ * Creates, builds, and drops indexes, which find records by a field of their JSON values. Their
+ * definitions are part of the replicated policy record. Each node derives the entries itself, so
+ * those are in no snapshot or backup, where their values would outlive an erasure (decision 0173).
  *
  *    create ──► BUILDING ──► READY or FAILED ──drop──► DROPPING ──► removed
  *
- * A build and a drop both scan the records in key order, one step for each command.
+ * A build and a drop both scan the records in key order, one step for each command. A drop can also
+ * interrupt a build.
+ *
+ * A single command would block all other writes for too long. The steps pass through the log
+ * because an index can reject a put, so all members must agree on how far it is built. A build
+ * fails at a record that has a duplicate in a unique index, or a value that cannot be indexed.
  */
 #ifndef SR_STORAGE_STATE_INDEX_BUILD_H
 #define SR_STORAGE_STATE_INDEX_BUILD_H
@@ -16,43 +23,61 @@
 /* Any thread. These return NULL if there is no such index. */
 Strongroom__V1__IndexStatus *sr_index_named(const Strongroom__V1__PolicyState *state,
                                             const char *name);
-/* The index that the next step advances. Drops come first. Builds wait unless @has_space. */
+/* Returns the index that the next step advances. Drops come first, because they free space. Builds
+ * need more, and wait unless @has_space. The leader proposes steps as long as there is one. */
 Strongroom__V1__IndexStatus *sr_index_unfinished(const Strongroom__V1__PolicyState *state,
                                                  bool has_space);
 
 /* ---- Apply thread ---- */
 
-/* Edits the indexes of @state, which borrows from the editor until that is closed. */
+/* Edits the indexes of @state, which is the caller's shallow copy of the policy record. Other
+ * threads read the original definitions, so the editor replaces them with copies. @state borrows
+ * those, so install it before freeing the editor. */
 struct sr_index_editor;
 struct sr_index_editor *sr_index_editor_new(struct sr_store *store,
                                             Strongroom__V1__PolicyState *state);
 void sr_index_editor_free(struct sr_index_editor *editor); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_index_editor_free, struct sr_index_editor *);
 
-/* The state also borrows from @request. INDEX_INVALID, INDEX_EXISTS, TOO_MANY_INDEXES. */
+/* Adds an index in the state BUILDING, or does nothing if the same one exists, even if it has
+ * failed. One that is being dropped is INDEX_EXISTS, because it is about to disappear. The state
+ * also borrows from @request. After INDEX_INVALID, INDEX_EXISTS, or TOO_MANY_INDEXES, discard the
+ * state, which may already list the invalid index. A repetition succeeds so that a client can retry
+ * its request. */
 enum sr_api_error sr_index_create(struct sr_index_editor *editor,
                                   const Strongroom__V1__IndexCreateRequest *request);
 /* Returns the first error that creating the @count @requests in @state would have. Changes nothing.
+ * A command can thus be rejected before its first change, or before it becomes a pending action.
  */
 enum sr_api_error sr_indexes_check(struct sr_store *store, const Strongroom__V1__PolicyState *state,
                                    const Strongroom__V1__IndexCreateRequest *requests,
                                    size_t count);
-/* INDEX_NOT_FOUND. */
+/* Starts to drop an index. It keeps its name and ID until its entries are removed, so that a new
+ * index cannot inherit them. A repetition succeeds, and keeps the progress. INDEX_NOT_FOUND: no
+ * index has @name. */
 enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name);
-/* Runs one step of about @cost units, if any index is unfinished. The caller must install the
- * state. Fails only if the store fails. */
+/* Runs one step of about @cost units (core/cost.h), if any index is unfinished. Call it at most
+ * once for an editor, which holds one position. The entries change at once, so the caller must
+ * install the state. @cost decides where the step ends, and so must be the same on all members. A
+ * conflict is no error, and only makes the index FAILED. Fails only if the store fails. */
 int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err *err);
 
 /* ---- A store without threads ---- */
 
 /* Derives all entries of a state that came from a snapshot or a backup, and flushes them. It may be
- * repeated after a crash or SR_NO_SPACE. An index that conflicts with the records becomes FAILED
- * with @is_restore, and is SR_CORRUPT otherwise. SR_CLOSED if the optional @proceed, which gets the
- * approximate bytes of each step, returns false. */
+ * repeated after a crash or SR_NO_SPACE, because it replaces each record's entries instead of
+ * adding to them. An index that conflicts with the records becomes FAILED with @is_restore, and is
+ * SR_CORRUPT otherwise. SR_CLOSED if the optional @proceed, which gets the approximate bytes of
+ * each step, returns false. That lets the caller throttle or cancel a long rebuild.
+ *
+ * A conflict is tolerated only in a restore because that starts a new cluster, whereas a member
+ * that changed a definition on its own would diverge from the others. */
 int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
                        bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err);
-/* Removes the keys from each failure that names the erased @subject, because the other record shows
- * its value. Fails only if the store fails. */
+/* A failed index reports the key of the offending record, and that of its duplicate. This removes
+ * both from each failure that names a record of the erased @subject (a person's key prefix). The
+ * duplicate would otherwise reveal the erased value. The apply thread calls this too. Fails only if
+ * the store fails. */
 int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err);
 
 #endif

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Combines cluster.public_keys, cluster.administrators, and the revocations by name.
+ * Derives from the policy state which names of certificates and users the cluster rejects.
+ *
+ * A binding in cluster.public_keys makes a name valid only with certain keys, so that the holder of
+ * the CA's key cannot impersonate it (decision 0221). A revocation rejects every credential of a
+ * name, so that one administrator can stop a stolen key without the CA (decision 0222). A revoked
+ * administrator stays in cluster.administrators, so that list alone does not show who can act.
  */
 #include "storage/state/policy/identities.h"
 
@@ -10,6 +15,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
+/* Unlike the sorted rules below, which serve each request, this gives the entire revocation,
+ * including the administrator who made it. */
 const Strongroom__V1__RevokedIdentity *
 sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char *name)
 {
@@ -21,6 +28,8 @@ sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char 
     return NULL;
 }
 
+/* The leader cancels a due erasure that such a name has requested, because it may be a thief's. A
+ * NULL @policy lists no administrators. */
 bool sr_identities_is_revoked_administrator(const struct sr_policy *policy,
                                             const Strongroom__V1__PolicyState *state,
                                             const char *name)
@@ -29,6 +38,7 @@ bool sr_identities_is_revoked_administrator(const struct sr_policy *policy,
            sr_identities_find_revoked(state, name) != NULL;
 }
 
+/* This count keeps the last administrator from revoking itself, which no other could undo. */
 size_t sr_identities_active_administrators(const struct sr_policy *policy,
                                            const Strongroom__V1__PolicyState *state)
 {
@@ -39,17 +49,23 @@ size_t sr_identities_active_administrators(const struct sr_policy *policy,
     return count;
 }
 
+/* Grace periods stand still while this is true, because no administrator could cancel a thief's
+ * pending action. */
 bool sr_identities_lack_administrator(const struct sr_policy *policy,
                                       const Strongroom__V1__PolicyState *state)
 {
+    /* A policy without a list does not restrict administration to names, so it lacks no one. */
     return policy->cluster.administrators_count > 0 &&
            sr_identities_active_administrators(policy, state) == 0;
 }
 
+/* Builds one sorted list, so that the check of each request need not parse the bindings and search
+ * two lists. */
 struct sr_identity_rules sr_identities_rules(const struct sr_policy *policy,
                                              const Strongroom__V1__PolicyState *state)
 {
     struct sr_identity_rules rules = {0};
+    /* Nothing depends on the spare element. */
     rules.list = sr_calloc(policy->cluster.public_keys_count + state->n_revoked_identities + 1,
                            sizeof(*rules.list));
     for (size_t i = 0; i < policy->cluster.public_keys_count; i++) {
@@ -58,11 +74,15 @@ struct sr_identity_rules sr_identities_rules(const struct sr_policy *policy,
     }
     for (size_t i = 0; i < state->n_revoked_identities; i++) {
         struct sr_identity_rule *rule = &rules.list[rules.count++];
+        /* The name is never truncated, because sr_policy_state_check has limited its length. */
         (void)snprintf(rule->name, sizeof(rule->name), "%s", state->revoked_identities[i]->name);
+        /* An administrator gets an error of its own, by which callers recognize that it may still
+         * revoke the one who revoked it. Otherwise a thief would win by acting first. */
         rule->revocation = sr_policy_lists_administrator(policy, rule->name)
                                ? SR_API_ADMINISTRATOR_REVOKED
                                : SR_API_IDENTITY_REVOKED;
     }
+    /* sr_identity_check bisects the list, and expects all rules of a name to be adjacent. */
     sr_identity_rules_sort(&rules);
     return rules;
 }

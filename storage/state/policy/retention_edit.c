@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Adds and removes retained patterns and legal holds. A pattern that the policy has dropped stays
- * while it retains older history of some keys than a hold or a listed pattern does.
+ * Adds and removes what exempts history from compaction: the key patterns of storage.retention, and
+ * the legal holds on subjects. Each has the revision from which it retains every version.
+ *
+ * A new pattern or hold starts at the oldest revision that can still be read for its keys. That is
+ * the store's compact revision, or an earlier one if they are retained already. It cannot start
+ * before that, because some members have removed the older versions, and reads would differ.
+ *
+ * A pattern that the policy has dropped is only marked as removed. It stays while it retains older
+ * history of some keys than a hold or a listed pattern does. Otherwise those keys would lose
+ * history although they are still meant to keep it.
  */
 #include "storage/state/policy/retention_edit.h"
 
@@ -30,7 +38,9 @@ static int64_t smaller(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Gives @state a list of patterns of its own, with space for @more. */
+/* Gives @state a list of patterns of its own, with space for @more. The unpacked list cannot grow.
+ * The previous copy is freed last, because it may be the source. Nothing depends on the spare
+ * element. */
 static void copy_patterns(struct sr_retention_edit *edit, Strongroom__V1__PolicyState *state,
                           size_t more)
 {
@@ -67,6 +77,8 @@ static bool is_needed(const Strongroom__V1__PolicyState *state, const struct sr_
     return needed || sr_hold_set_overlaps(holds, keys, pattern->revision);
 }
 
+/* The loop runs backward, so the last pattern, which fills a hole, has been examined already. One
+ * pass suffices, because a removed pattern never keeps another one. */
 static void drop_unneeded(Strongroom__V1__PolicyState *state, const struct sr_hold_set *holds)
 {
     for (size_t i = state->n_retained; i-- > 0;) {
@@ -82,6 +94,8 @@ bool sr_retention_fits(const Strongroom__V1__PolicyState *state, const struct sr
     for (unsigned i = 0; i < to->storage.retention_count; i++) {
         added += find_pattern(state, to->storage.retention[i].keys) == NULL;
     }
+    /* Removed patterns that are still needed take space too. A restore can leave more than the
+     * limit, which must not block a policy that adds none. */
     return added == 0 || state->n_retained + added <= SR_RETAINED_PATTERNS_MAX;
 }
 
@@ -90,10 +104,14 @@ void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyS
                          int64_t compact_revision, uint64_t wall_ms)
 {
     copy_patterns(edit, state, to->storage.retention_count);
+    /* Only the patterns of @from are marked, and not all of @state. A restore can leave patterns
+     * that no policy lists, and the history that it has brought back depends on them. */
     for (unsigned i = 0; i < from->storage.retention_count; i++) {
         Strongroom__V1__RetainedKeys *pattern =
             find_pattern(state, from->storage.retention[i].keys);
         if (pattern != NULL) {
+            /* The next loop clears this for the patterns that stay, so those keep their
+             * revisions. */
             pattern->removed = true;
         }
     }
@@ -101,9 +119,13 @@ void sr_retention_follow(struct sr_retention_edit *edit, Strongroom__V1__PolicyS
         char *keys = to->storage.retention[i].keys;
         Strongroom__V1__RetainedKeys *pattern = find_pattern(state, keys);
         if (pattern == NULL) {
+            /* The state only points to the pattern, so it must live in the edit until the state is
+             * installed. */
             pattern = &edit->added[i];
             strongroom__v1__retained_keys__init(pattern);
             pattern->keys = keys;
+            /* A read as of a time needs this, because compaction may have removed the event that
+             * dates the pattern's revision. */
             pattern->time_ms = wall_ms;
             pattern->revision = smaller(
                 compact_revision,
@@ -128,6 +150,7 @@ void sr_retention_release(struct sr_retention_edit *edit, Strongroom__V1__Policy
                           struct sr_bytes subject, const char *case_name)
 {
     sr_hold_set_remove(&edit->holds, subject, case_name);
+    /* This hold may have been the last reason to keep a removed pattern. */
     copy_patterns(edit, state, 0);
     drop_unneeded(state, edit->holds);
 }
@@ -142,7 +165,9 @@ static int64_t cover(struct sr_retention point, int64_t compact_revision, struct
     return smaller(smaller(revision, compact_revision), sr_retained_from(point, keys));
 }
 
-/* Extends the holds of @store, and adds them to @holds. Their rows keep their stamps. */
+/* Extends the holds of @store to the history of @point, and adds them to @holds. Their control rows
+ * keep their stamps, which date the holds for a merge, because no hold is placed or released
+ * here. */
 static int cover_holds(struct sr_store *store, struct sr_retention point, int64_t compact_revision,
                        struct sr_hold_set **holds, struct sr_err *err)
 {
@@ -176,8 +201,12 @@ int sr_retention_restore(struct sr_store *store, struct sr_bytes later, struct s
     if (unpacked == NULL || point.policy == NULL) {
         return sr_err_set(err, SR_CORRUPT, "policy: malformed");
     }
+    /* The patterns are modified in this deep copy. Their list is replaced only in the shallow copy
+     * below, because the edit owns the new one. */
     SR_SHARED Strongroom__V1__PolicyState *covering = sr_shared_copy(&unpacked->base);
     SR_AUTO(sr_retention_edit_close) struct sr_retention_edit edit = {0};
+    /* The restore combines the records of an earlier point with a later policy. Its patterns and
+     * holds may start after that point, and would not protect the restored history as they are. */
     Strongroom__V1__PolicyState state = *covering;
     for (size_t i = 0; i < state.n_retained; i++) {
         Strongroom__V1__RetainedKeys *pattern = state.retained[i];
@@ -186,8 +215,10 @@ int sr_retention_restore(struct sr_store *store, struct sr_bytes later, struct s
     }
     /* The count stays, so that loading the holds still notices a missing row. */
     SR_TRY(cover_holds(store, point, compact_revision, &edit.holds, err));
+    /* The digest covers the revisions that have just changed, and loading the holds compares it. */
     state.hold_digest = sr_hold_set_summary(edit.holds).digest;
 
+    /* The restored history also depends on patterns that the later state no longer has. */
     copy_patterns(&edit, &state, point.policy->n_retained);
     for (size_t i = 0; i < point.policy->n_retained; i++) {
         if (find_pattern(&state, point.policy->retained[i]->keys) == NULL) {
