@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Opens and closes a client. The client is reference counted, so the application may free it and
- * its results, streams, and caches in any order.
+ * its results and streams in any order.
  */
 #include "client/lib/client.h"
 

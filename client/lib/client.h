@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Defines the client's internal state. One mutex protects it and its calls, streams, and caches.
+ * Defines the client's internal state. One mutex protects it and its calls and streams.
  * Every function in this folder's private headers requires that mutex unless noted otherwise.
  *
- *    kv, txn, range, watch, lease, lock, records, cache    turn API calls into requests
+ *    kv, txn, range, watch, lease, lock, records           turn API calls into requests
  *    call, loop                                            queue them, wait, deliver the results
  *    routing, retry, probe, login, replacement             choose the node, and decide on retries
  *    endpoint, connection, transport                       one node: HTTP/2, TLS, a socket
@@ -46,7 +46,7 @@ struct replacement {
 
 struct strongroom {
     pthread_mutex_t mutex;
-    size_t references; /* the user's, and one for each call, stream and cache */
+    size_t references; /* the user's, and one for each call and stream */
     bool is_shut_down; /* application calls are rejected */
     bool is_closed;    /* background calls are rejected too */
     bool has_results;  /* a node has responded to more than probes and logins */

@@ -8,7 +8,7 @@
  * A successor needs no such wait, because it lists the client's cluster as a predecessor (decision
  * 0119). The client leaves even a predecessor that still serves, since its writes will be lost.
  *
- * Calls, streams, and caches remember the generation in which they began, and fail in a later one.
+ * Calls and streams remember the generation in which they began, and fail in a later one.
  * Following a successor keeps the generation.
  */
 #include "client/lib/replacement.h"

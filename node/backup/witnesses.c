@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Takes the index of a target from the catalog, and that of a region from the leader's report.
+ * Computes up to which log index each witness has the changes of access (decision 0204).
+ *
+ * A witness is a source from which a restore, a recovery, or a promotion can get such a change: a
+ * backup target, or a region of standbys. Commands wait until every witness has their change,
+ * because a takeover may reach only one of them, and could otherwise bring back a deleted user.
+ *
+ * The index of a target comes from the replicated catalog of backups, and that of a region from the
+ * leader's report on its followers. Whatever is unknown counts as 0, which only prolongs a wait. A
+ * failing witness still counts. The flag only lets a command stop waiting sooner.
  */
 #include "node/backup/witnesses.h"
 
@@ -42,7 +50,8 @@ static void add_targets(struct sr_store *store, const struct sr_config_backup *b
 
 /* ---- Regions ---- */
 
-/* A member slot that no node has ever used cannot take part in a promotion. */
+/* A member slot that no node has ever used cannot take part in a promotion. Its feature level is 0.
+ * If it counted, it could keep the region from ever having a majority. */
 static bool is_standby_of(const Strongroom__MemberInfo *member, const char *region)
 {
     return member->standby && member->feature_level > 0 && strcmp(member->region, region) == 0;
@@ -72,6 +81,10 @@ static struct region region_of(const Strongroom__Membership *membership, const c
     return region;
 }
 
+/* Finds the highest index that a majority of the standbys has. A promotion needs a majority of all
+ * standbys. If they are in one region, the two overlap, so a new voter has that index. With several
+ * regions they need not, which may_lack_witnessed in node/failover/plan.c checks. Waiting for all
+ * would let one failed standby block every command. */
 static void describe_region(const struct region *region, struct sr_witness *witness)
 {
     size_t up = 0;
@@ -90,6 +103,8 @@ static void describe_region(const struct region *region, struct sr_witness *witn
     witness->is_failing = 2 * up <= region->count;
 }
 
+/* Whether the member at position @at is the first standby of its region. That lists each region
+ * once, and none without standbys. */
 static bool is_first_of_region(const Strongroom__Membership *membership, size_t at)
 {
     const char *region = membership->members[at]->region;
@@ -108,7 +123,9 @@ void sr_witnesses_collect(struct sr_store *store, const struct sr_config_backup 
 {
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     ret->count = 0;
-    if (backup != NULL && membership->rehearsal == NULL) { /* which never writes to a target */
+    /* A rehearsal is an exercise that never writes to a target, so it would wait for one
+     * forever. */
+    if (backup != NULL && membership->rehearsal == NULL) {
         add_targets(store, backup, ret);
     }
     for (size_t i = 0; i < membership->n_members; i++) {

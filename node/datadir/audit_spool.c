@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads and writes the audit spool. Events have a fixed size, so a torn one at the end is simply
- * overwritten.
+ * Reads and writes DIR/audit-spool. It keeps events that need no quorum, such as a reload or the
+ * emergency seal of a node, until a quorum can add them to the replicated audit log.
+ *
+ * Events are only appended, and the file is deleted when all have been recorded. The position of
+ * the next one is kept only in memory, so a crash can repeat an event, but never loses one. Events
+ * have a fixed size, so a torn one at the end is simply overwritten.
  */
 #include "node/datadir/audit_spool.h"
 
@@ -17,8 +21,12 @@
 #include "base/rfc3339.h"
 #include "proto/file_names.h"
 
+/* Limits the file during a long outage. Essential events, which are seals and successful unseals,
+ * are exempt, so that failed attempts cannot keep them out. Any other event beyond the limit is
+ * lost. */
 #define EVENTS_MAX 256
 
+/* An event as it is stored. Longer texts are truncated. */
 struct event {
     char operation[32];
     char detail[992];
@@ -51,21 +59,25 @@ int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *oper
                         : append(fd, is_essential, &event, err);
     pthread_mutex_unlock(&mutex);
     SR_TRY(status);
+    /* The file may be new, and would then be lost in a crash without a sync of its directory. */
     return sr_file_sync_dir(data_dir, err);
 }
 
-/* SR_NOT_FOUND: no event is left, and the file has been deleted. SR_IO. */
+/* Reads the first event that is not recorded. Returns SR_NOT_FOUND if none is left, and SR_IO. */
 static int read_next(const char *path, struct event *ret)
 {
     pthread_mutex_lock(&mutex);
     SR_AUTO(sr_fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
     int64_t got = fd < 0 ? -errno : sr_file_pread(fd, ret, sizeof(*ret), recorded * sizeof(*ret));
     int status = got == sizeof(*ret) ? SR_OK : SR_IO;
+    /* The file is deleted under the same lock as the read that found its end. Otherwise an event
+     * that was appended in between would be lost. */
     if (got == -ENOENT || (status != SR_OK && got >= 0 && unlink(path) == 0)) {
         recorded = 0;
         status = SR_NOT_FOUND;
     }
     pthread_mutex_unlock(&mutex);
+    /* The file is not authenticated, so its strings may lack a terminator. */
     ret->operation[sizeof(ret->operation) - 1] = ret->detail[sizeof(ret->detail) - 1] = '\0';
     return status;
 }
@@ -84,6 +96,8 @@ bool sr_audit_spool_drain(const char *data_dir,
             !record(arg, event.operation, event.detail)) {
             return false;
         }
+        /* Only the one thread that drains uses this counter, so it needs no lock. It advances only
+         * now, so that an event that could not be recorded is tried again. */
         recorded++;
     }
     return status == SR_NOT_FOUND;

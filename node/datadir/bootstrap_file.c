@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads and writes DIR/bootstrap as a message file, and derives the cluster ID.
+ * Reads and writes DIR/bootstrap, and derives the ID of a new cluster (decision 0069).
+ *
+ * Before their first start, the initial members exchange their incarnations, which are random
+ * numbers that identify their data directories. The file keeps that exchange valid across a
+ * restart. The cluster ID is a hash that includes all incarnations, so every member computes the
+ * same one. With the configuration alone, nodes that had lost their disks could start an empty
+ * cluster under the ID of the one that has the data.
  */
 #include "node/datadir/bootstrap_file.h"
 
@@ -26,12 +32,14 @@ uint64_t sr_bootstrap_cluster_id(uint64_t config_id, const struct sr_incarnation
         sr_put_u64(input + size, initial->values[i]);
     }
     sr_check(EVP_Digest(input, size, digest, NULL, EVP_sha256(), NULL) == 1);
+    /* The ID 0 means that there is no cluster. */
     return sr_get_u64(digest) != 0 ? sr_get_u64(digest) : 1;
 }
 
 static bool is_valid(const ProtobufCMessage *message)
 {
     const Strongroom__BootstrapFile *file = (const Strongroom__BootstrapFile *)message;
+    /* An incarnation of 0 means an unknown one, and the list is copied into a fixed array. */
     return file->incarnation != 0 && file->n_initial <= SR_MEMBERS_MAX;
 }
 
@@ -67,6 +75,8 @@ int sr_bootstrap_file_remove(const char *dir, struct sr_err *err)
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return SR_OK;
     }
+    /* The removal must be durable. With this file, a directory that has lost its data could be
+     * initialized again under the same incarnation, and its peers would not notice. */
     return unlink(path) == 0 ? sr_file_sync_dir(dir, err)
                              : sr_err_errno(err, SR_IO, errno, "remove %s", path);
 }

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Advances the reference time that detects clock jumps (base/clock.h), once per second. DIR/clock
- * stores it. A restart loses up to SAVE_INTERVAL_MS of it, which is well within the tolerance.
+ * Advances the reference time of base/clock.h once per second (decision 0078).
+ *
+ * A wall clock that is wrong for a few seconds could expire the whole audit log. So deletions by
+ * age use a reference that follows the wall clock, but advances at most twice as fast as the
+ * monotonic clock. It can thus catch up after a downtime, but a brief error moves it only a little.
+ * DIR/clock stores it, because a clock can also be wrong right after a restart.
+ *
+ * A restart loses up to SAVE_INTERVAL_MS of the reference, which is well within the hour by which a
+ * trusted wall clock may differ from it. So the file is not written at every tick or at a stop.
  */
 #include "node/datadir/clock_guard.h"
 
@@ -20,10 +27,13 @@
 
 struct sr_clock_guard {
     char dir[PATH_MAX];
+    /* A time that the operator has confirmed, or 0. A wall clock near it becomes the reference at
+     * once. It is atomic because a reload sets it on another thread. */
     _Atomic uint64_t confirmed_ms;
     uint64_t reference_ms;
     uint64_t saved_ms;  /* the reference at the last attempt to save it */
     uint64_t ticked_ms; /* monotonic */
+    /* The result of the last check, so that only changes are logged. */
     bool has_jumped;
     struct sr_worker worker;
 };
@@ -47,6 +57,8 @@ static void save(struct sr_clock_guard *guard)
     struct sr_err err = {0};
     Strongroom__ClockFile file = STRONGROOM__CLOCK_FILE__INIT;
     file.reference_ms = guard->reference_ms;
+    /* A failed attempt counts too, or a full disk would cause a write and a warning every
+     * second. */
     guard->saved_ms = guard->reference_ms;
     if (sr_message_file_write(guard->dir, SR_FILE_CLOCK, &file.base, &err) != SR_OK) {
         sr_log(SR_LOG_WARN, "node", "failed to save the reference time for clock jump detection",
@@ -57,6 +69,7 @@ static void save(struct sr_clock_guard *guard)
 static void report(struct sr_clock_guard *guard, uint64_t wall_ms)
 {
     struct sr_time_range now = sr_checked_clock(wall_ms);
+    /* The range is a single point while the wall clock is trusted. */
     bool has_jumped = now.earliest_ms != now.latest_ms;
     if (has_jumped && !guard->has_jumped) {
         sr_log(SR_LOG_ERROR, "node", "the wall clock jumped, or this node was down for a long time",
@@ -77,6 +90,8 @@ static void tick(struct sr_clock_guard *guard)
                                                    wall_ms, atomic_load(&guard->confirmed_ms));
     guard->ticked_ms = now_ms;
     sr_checked_clock_set(guard->reference_ms);
+    /* The reference moves backward only if an operator confirms an earlier time. That is saved too,
+     * or a restart would bring back the wrong one. */
     if (guard->reference_ms >= guard->saved_ms + SAVE_INTERVAL_MS ||
         guard->reference_ms + SAVE_INTERVAL_MS <= guard->saved_ms) {
         save(guard);
@@ -102,8 +117,12 @@ struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
     guard->saved_ms = load(guard->dir);
     uint64_t wall_ms = sr_clock_wall_ms();
     guard->reference_ms = guard->saved_ms != 0 ? guard->saved_ms : wall_ms;
+    /* The reference has not advanced while the node was down. The commit times of new writes may
+     * run ahead of it by that much, up to a limit, or they would lie in the past after every long
+     * stop. */
     sr_commit_clock_set_downtime(wall_ms > guard->reference_ms ? wall_ms - guard->reference_ms : 0);
     guard->ticked_ms = sr_clock_monotonic_ms();
+    /* The first tick runs here, because the wall clock is trusted until a reference is set. */
     tick(guard);
     sr_worker_init(&guard->worker);
     sr_worker_start(&guard->worker, "sr-wall-clock", run, guard);

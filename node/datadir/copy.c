@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Copies the keyring, log/, and state/. LMDB's lock.mdb is skipped, because it belongs to the
- * processes using the original.
+ * Copies the data directory of a stopped member, so that a recovery can open it and apply its log
+ * without modifying what may be the last copy of the data.
+ *
+ * Only the keyring, log/, and state/ are needed for that. LMDB's lock.mdb is skipped, because it
+ * belongs to the processes using the original. Nothing is synced, because the copy is temporary.
+ * The newest modification time is reported as a sign that the member may have been running just
+ * now.
  */
 #include "node/datadir/copy.h"
 
@@ -52,7 +57,6 @@ static int copy_open_file(int in, const char *to, uint64_t *changed_ms, struct s
     return status;
 }
 
-/* Copy the file @name of the directory @from into the directory @to. */
 static int copy_file(const char *from, const char *to, const char *name, uint64_t *changed_ms,
                      struct sr_err *err)
 {
@@ -66,7 +70,7 @@ static int copy_file(const char *from, const char *to, const char *name, uint64_
     return SR_OK;
 }
 
-/* Copy the directory @name in @from into the directory @to. It must have no subdirectories. */
+/* Copies the directory @name in @from into the directory @to. It must have no subdirectories. */
 static int copy_dir(const char *from, const char *to, const char *name, uint64_t *changed_ms,
                     struct sr_err *err)
 {
@@ -93,7 +97,8 @@ int sr_copy_datadir(const char *from, const char *to, uint64_t *ret_changed_ms, 
     if (mkdir(to, 0700) != 0) {
         return sr_err_errno(err, SR_IO, errno, "create %s", to);
     }
-    uint64_t keyring_ms = 0; /* not counted: a node that runs does not write its keyring */
+    /* The keyring's time is not counted, because a running node does not write it regularly. */
+    uint64_t keyring_ms = 0;
     SR_TRY(copy_file(from, to, SR_FILE_KEYRING, &keyring_ms, err));
     SR_TRY(copy_dir(from, to, SR_DIR_LOG, ret_changed_ms, err));
     return copy_dir(from, to, SR_DIR_STATE, ret_changed_ms, err);

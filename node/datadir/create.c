@@ -1,7 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creates a data directory like that of a node that has joined a cluster. DIR/joined holds the
- * cluster and member IDs, which override those derived from the names in the configuration.
+ * Creates the data directory of the first member of a new cluster, for a restore, a recovery, or an
+ * import. It works in a separate directory, so a failure leaves no partial one for a node to start
+ * on.
+ *
+ *   1. Write the identity, as for a node that has joined a cluster. DIR/joined holds the cluster
+ *      and member IDs, which override those derived from the names in the configuration. The IDs
+ *      are new, so that no old member can return to a different history.
+ *   2. The caller builds the state.
+ *   3. Install the control rows of other sources, such as later changes of users and legal holds.
+ *   4. In a takeover, announce the new cluster at the backup targets, which stops the old one.
+ *   5. Create the Raft log, and move the directory into place.
+ *
+ * The announcement follows the long steps, so that their failure stops no cluster. It precedes the
+ * last one, so that the new cluster never serves unannounced.
  */
 #include "node/datadir/create.h"
 
@@ -37,7 +49,8 @@ static void describe_member(const struct sr_config_member *member, uint64_t id,
     ret->voter = true;
 }
 
-/* Describes the other configured members in @ret, and returns their number. This node is a voter,
+/* Describes the other configured members in @ret, and returns their number. Each can then join
+ * without a token, which avoids mistakes during a disaster (decision 0121). This node is a voter,
  * so if it is configured as a standby, the regions swap their roles as in a switchover. */
 static size_t reserve_slots(const struct sr_config *config,
                             Strongroom__MemberInfo ret[SR_MEMBERS_MAX])
@@ -58,8 +71,10 @@ static size_t reserve_slots(const struct sr_config *config,
     return count;
 }
 
-/* Writes DIR/joined, and keeps the packed membership for the state. Removed IDs stay removed. The
- * lineage is not inherited, because no member of the old cluster may follow the new one. */
+/* Writes DIR/joined, and keeps the packed membership for the state. This node is the only member,
+ * so it has a quorum before the others join. Removed IDs stay removed. The lineage, which lists
+ * earlier promotions, is not inherited, because no member of the old cluster may follow the new
+ * one. */
 static int write_identity(struct sr_create *create, const struct sr_create_source *from,
                           struct sr_err *err)
 {
@@ -78,14 +93,19 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
     for (size_t i = 0; i < membership.n_reserved; i++) {
         reserved[i] = &slots[i];
     }
+    /* The slots expire, because a listed machine may have been stolen. */
     membership.reserved_until_ms = create->origin.time_ms + SR_RESERVED_HOURS * UINT64_C(3600000);
     if (from->membership != NULL) {
         membership.epoch = from->membership->epoch + 1;
+        /* A cluster that is made from an exercise stays one, and so never writes to the real
+         * targets. */
         membership.rehearsal = from->membership->rehearsal;
         membership.removed = from->membership->removed;
         membership.n_removed = from->membership->n_removed;
     }
     membership.restored = from->takeover.generation;
+    /* These are later clusters that the takeover gives up. They are recorded because their disks
+     * still have subject keys. */
     membership.abandoned_clusters = from->takeover.abandoned_clusters;
     membership.n_abandoned_clusters = from->takeover.abandoned_count;
     joined.cluster_id = create->cluster_id;
@@ -108,6 +128,8 @@ static void describe_login(struct sr_audit_origin *origin)
     }
 }
 
+/* Describes this process for the audit log. An offline command has no client certificate, so the
+ * local account is its actor. */
 static struct sr_audit_origin origin_of(const struct sr_config *config)
 {
     struct sr_audit_origin origin = {.operation = "restore",
@@ -149,6 +171,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
     char *data_dir = config->data_dir;
     sr_path_join(create->path, dest->work, "new");
     SR_TRY(sr_destination_check(dest, err));
+    /* sr_datadir_open takes its path from the configuration, and must open the work directory. */
     config->data_dir = create->path;
     int status = open_directory(create, &from, err);
     config->data_dir = data_dir;
@@ -196,6 +219,9 @@ static int install_control_rows(struct sr_create *create, struct sr_store *store
     return SR_OK;
 }
 
+/* Announces the new cluster, and installs what the targets have received meanwhile. The callback
+ * reads them again after the announcement. So either it finds a change of access, or the old
+ * cluster finds the announcement, and never reports that change as safe (decision 0204). */
 static int take_over(struct sr_create *create, struct sr_store *store, struct sr_err *err)
 {
     const struct sr_create_takeover *takeover = &create->takeover;
@@ -207,6 +233,8 @@ static int take_over(struct sr_create *create, struct sr_store *store, struct sr
     /* A leader would generate the secret. But the signed generation must name its signing key, or a
      * later takeover could not distinguish this cluster's backups from forged ones. */
     SR_TRY(sr_backup_create_catalog(store, takeover->backup_secret, err));
+    /* The catalog records which backups were read, because only their keys may be deleted later. It
+     * also records the old targets, so that an unmounted one does not pass for a new one. */
     SR_TRY(sr_backup_inherit(store, inheritance.inherited, inheritance.has_missed_sources, err));
     SR_TRY(sr_backup_inherit_targets(store, inheritance.backup, err));
     return sr_store_flush_offline(store, err);
@@ -219,11 +247,14 @@ static int finish_state(struct sr_create *create, struct sr_store_point *ret, st
                                        .cluster_id = create->dir.cluster_id,
                                        .member_id = create->dir.member_id,
                                        .map_bytes = create->config->unstable.max_db_bytes,
-                                       /* Its writer has just checked all of it. */
+                                       /* The writer has just checked the whole state, so the short
+                                        * check of a start is enough. */
                                        .check_bytes_max = create->config->storage.start_check_bytes,
                                        .must_exist = true};
     SR_AUTO_PTR(sr_store_close) struct sr_store *store = NULL;
     SR_TRY(sr_store_open(&options, &store, err));
+    /* Clients use revisions as fencing tokens, so none that the old cluster may have issued is
+     * reused (decision 0147). */
     if (create->skips_revisions) {
         SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, err));
     }
@@ -237,6 +268,8 @@ static int finish_state(struct sr_create *create, struct sr_store_point *ret, st
     return SR_OK;
 }
 
+/* A node starts only from a log that matches its state. No entries are copied, so the new log is
+ * empty, and begins after @point. */
 static int make_log(const struct sr_create *create, const struct sr_store_point *point,
                     struct sr_err *err)
 {
@@ -257,6 +290,7 @@ int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
     int status = make_log(create, ret_point, err);
     sr_buf_close(&ret_point->configuration);
     SR_TRY(status);
+    /* From now on, a missing log or state counts as data loss, and is not created again. */
     SR_TRY(sr_datadir_mark_started(&create->dir, err));
     sr_datadir_close(&create->dir);
     return sr_destination_install(create->dest, create->path, err);

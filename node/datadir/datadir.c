@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens a data directory: its lock, format file, and keyring. A directory without a format file is
- * new, unless it contains data, which is an error.
+ * Opens a data directory: takes its lock, checks its format file, and unlocks its keyring.
+ *
+ * A member that has lost its vote or its log could help to elect a leader that lacks acknowledged
+ * writes. So this file must never mistake a directory that has lost data for a new one:
+ *
+ *   - A directory is initialized only if a join or a completed bootstrap has left an identity in
+ *     it.
+ *   - The format file is written last. A directory without one is new, unless it contains data,
+ *     which is an error.
+ *   - Once the format file shows that the log has been started, a missing vote or database is an
+ *     error.
+ *   - Each directory has a random incarnation, and peers reject a member that returns with another.
  */
 #include "node/datadir/datadir.h"
 
@@ -51,8 +61,9 @@ static int make_dir(const char *path, struct sr_err *err)
     return SR_OK;
 }
 
-/* Makes the directory @path itself durable. A parent that this user cannot write is skipped: such a
- * directory was created by another user. */
+/* Makes the directory @path itself durable. If this user cannot write the parent, another one has
+ * created @path, and the sync is skipped. So is that of an unreadable parent, which cannot be
+ * opened. */
 static int sync_name(const char *path, struct sr_err *err)
 {
     const char *parent = SR_PATH(path, "..");
@@ -63,6 +74,7 @@ static int sync_name(const char *path, struct sr_err *err)
 
 static int generate_incarnation(uint64_t *ret, struct sr_err *err)
 {
+    /* In the membership, 0 means an unknown incarnation. */
     for (*ret = 0; *ret == 0;) {
         if (getrandom(ret, sizeof(*ret), 0) != sizeof(*ret)) {
             return sr_err_errno(err, SR_INTERNAL, errno, "generate a random number");
@@ -76,6 +88,9 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
                           struct sr_err *err)
 {
     uint64_t member = sr_config_self(config)->id;
+    /* The ID of a bootstrapped cluster is a hash of the configuration and of the initial members'
+     * incarnations. A node that has joined has no such list, and its configuration gets the ID from
+     * DIR/joined. If that file is missing, the error must not blame the configuration. */
     uint64_t cluster = dir->initial.count == 0
                            ? config->cluster.id
                            : sr_bootstrap_cluster_id(config->cluster.id, &dir->initial);
@@ -106,7 +121,8 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
     return SR_OK;
 }
 
-/* Before it has any state, a node needs its cluster's current ID. */
+/* Writes the cluster's promotions from the join response to DIR/lineage. A promotion changes the
+ * cluster ID that peers use, and a node needs that before it has any state. */
 static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
 {
     Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
@@ -128,6 +144,8 @@ static int load_identity(struct sr_datadir *dir, const struct sr_config *config,
     if (status != SR_OK && status != SR_NOT_FOUND) {
         return status;
     }
+    /* A node opens its directory only after a join or a completed bootstrap. If neither has left an
+     * identity, the files have gone since. */
     if (state.initial.count == 0) {
         return sr_err_set(err, SR_CORRUPT, "data_dir %s is empty: its data was removed", dir->path);
     }
@@ -137,11 +155,12 @@ static int load_identity(struct sr_datadir *dir, const struct sr_config *config,
     return check_identity(dir, config, err);
 }
 
-/* A directory without a format file: it is new, or its creation was interrupted. */
+/* Initializes a directory without a format file. It is new, or its creation was interrupted. */
 static int initialize(struct sr_datadir *dir, const struct sr_config *config,
                       const char *keyring_path, const uint8_t *master_key, struct sr_err *err)
 {
     SR_TRY(load_identity(dir, config, err));
+    /* An interrupted attempt may have left a keyring. Nothing is encrypted with it yet. */
     if (unlink(keyring_path) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", keyring_path);
     }
@@ -152,6 +171,9 @@ static int initialize(struct sr_datadir *dir, const struct sr_config *config,
 static int check_files(const struct sr_datadir *dir, struct sr_err *err)
 {
     const char *missing = NULL;
+    /* The database is legitimately missing after a crash between the two renames that install a
+     * snapshot. The complete snapshot is then still there, and this start finishes the
+     * installation. */
     if (!sr_file_exists(dir->path, SR_FILE_KEYRING)) {
         missing = SR_FILE_KEYRING;
     } else if (dir->started && !sr_file_exists(dir->log_path, SR_FILE_VOTE)) {
@@ -193,9 +215,12 @@ static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, 
         status = initialize(dir, config, path, master_keys->keys[0], err);
     }
     SR_TRY(status);
-    /* A process that died may have replaced the keyring without a sync. */
+    /* A process that died may have replaced the keyring without a sync. Data must not be encrypted
+     * with a key that a power failure could still lose. */
     SR_TRY(sr_file_sync_dir(dir->path, err));
-    /* Otherwise a directory that loses its data could start again under the same incarnation. */
+    /* The format file now has the identity. If the bootstrap file stayed, a directory that loses
+     * its data could start again under the same incarnation. This runs at every start, because a
+     * crash can follow the writing of the format file. */
     SR_TRY(sr_bootstrap_file_remove(dir->path, err));
     return sr_keyring_unlock(path, master_keys, dir->cluster_id, dir->member_id, &dir->keyring,
                              err);
@@ -229,7 +254,9 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
     SR_TRY(open_keyring(&dir, config, err));
     SR_TRY(sr_datadir_read_lineage(&dir, err));
     *ret_dir = dir;
-    dir = (struct sr_datadir){.lock_fd = -1}; /* SR_TAKE would leave descriptor 0 */
+    /* The caller now owns the resources. SR_TAKE would zero the struct, and the automatic cleanup
+     * would then close descriptor 0. */
+    dir = (struct sr_datadir){.lock_fd = -1};
     return SR_OK;
 }
 
@@ -240,6 +267,7 @@ int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
     describe(config, &dir);
     SR_TRY(make_dir(dir.path, err));
     SR_TRY(sr_datadir_lock(dir.path, ret_lock_fd, err));
+    /* A node that has joined never bootstraps, even if its directory is not initialized yet. */
     int status = config->cluster.joined ? SR_OK : inspect(&dir, config, err);
     if (status != SR_NOT_FOUND) {
         SR_TRY(status);
@@ -251,7 +279,8 @@ int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
         status = generate_incarnation(&ret->incarnation, err);
     }
     SR_TRY(status);
-    /* A process that died may have written the file without a sync, so it is written again. */
+    /* The incarnation must be durable before a peer learns it, because the cluster ID depends on
+     * it. A process that died may have written the file without a sync, so it is written again. */
     SR_TRY(sr_bootstrap_file_write(dir.path, ret, err));
     return sync_name(dir.path, err);
 }
@@ -277,6 +306,7 @@ int sr_datadir_read_lineage(struct sr_datadir *dir, struct sr_err *err)
     Strongroom__V1__LineageFile *file = NULL;
     SR_TRY(sr_lineage_file_read(dir->path, &file, err));
     const Strongroom__Promotion *promotion = sr_lineage_last(file->lineage);
+    /* Files stay bound to the original ID, so a promotion need not rewrite them. */
     dir->current_cluster_id = promotion != NULL ? promotion->cluster_id : dir->cluster_id;
     sr_lineage_file_free(dir->lineage);
     dir->lineage = file;
@@ -306,6 +336,8 @@ int sr_datadir_mark_removed(struct sr_datadir *dir, struct sr_err *err)
     return sr_format_write(dir, err);
 }
 
+/* A directory whose log conflicts with the leader's may hold the last copy of some data. This file
+ * makes `strongroom node rebuild` require a confirmation. */
 int sr_datadir_mark_diverged(const struct sr_datadir *dir, const char *reason, struct sr_err *err)
 {
     SR_TRY(sr_file_write(SR_PATH(dir->path, SR_FILE_DIVERGED), reason, strlen(reason), err));
@@ -321,6 +353,7 @@ void sr_datadir_record_failure(struct sr_datadir *dir, const struct sr_err *fail
     } else if (failure->status == SR_DIVERGED) {
         status = sr_datadir_mark_diverged(dir, failure->text, &err);
     }
+    /* The node is exiting, and its original failure is the one to report. */
     if (status != SR_OK) {
         sr_log(SR_LOG_ERROR, "node", "failed to record the failure in the data directory; ignoring",
                "reason=\"%s\"", err.text);

@@ -25,8 +25,12 @@
 
 struct sr_destination {
     char path[PATH_MAX]; /* with symlinks resolved */
-    char work[PATH_MAX]; /* for unfinished files, on the same file system */
-    bool is_mount;       /* or it cannot be renamed for another reason */
+    /* A directory for unfinished files. It is on the same file system, so that a rename can move
+     * them into place. */
+    char work[PATH_MAX];
+    /* The destination cannot be renamed, because it is a mount point, or its parent is not
+     * writable. The work directory is then inside it. */
+    bool is_mount;
     uid_t owner;
     gid_t group;
     mode_t mode;
@@ -36,31 +40,37 @@ struct sr_destination {
  * path is too long, or its symlinks form a loop. */
 int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
                            struct sr_destination *ret, struct sr_err *err);
-/* Checks that the destination is missing or empty, apart from dest->work and entries that the file
- * system creates. SR_EXISTS, SR_IO. */
+/* Checks that the destination is missing or empty, so that no data is overwritten. In a mount
+ * point, dest->work, lost+found, and contents that were moved aside do not count. SR_EXISTS,
+ * SR_IO. */
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
-/* SR_REJECTED: @data_dir is empty and waits for a restore. A node must not bootstrap on it. */
+/* Returns SR_REJECTED if @data_dir is empty only because its restore is not finished. A node must
+ * not bootstrap an empty cluster in its place. */
 int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err);
 /* Whether a restore, a recovery, or an import has left a work directory for @data_dir. If so, @ret
- * is its path. */
+ * is its path. It can have subject keys, so no erasure completes while it exists. */
 bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX]);
-/* Moves @from, a data directory under dest->work, to the destination. After a crash while a mount
- * point is being filled, no node starts on it. SR_EXISTS, SR_IO. */
+/* Moves @from, a data directory under dest->work, to the destination. A mount point is filled entry
+ * by entry. After a crash that leaves it partly filled, no node starts on it. Errors: SR_EXISTS,
+ * SR_IO. */
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);
 /* Moves the existing contents aside, on the same file system. @ret is their new path; "": there
  * were none. SR_EXISTS, SR_IO. */
 int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
                               struct sr_err *err);
-/* Make the directory if it is missing. */
+/* Creates the directory if it is missing, with the owner and mode of @dest. */
 int sr_destination_create(const struct sr_destination *dest, struct sr_err *err);
 /* Recursively changes the owner of @path to that of the destination. Does nothing unless run as
- * root. SR_IO. */
+ * root. Fails with SR_IO, also on a symlink, a hard link, or a special file, which another user may
+ * have planted to gain a file of root. */
 int sr_destination_chown(const struct sr_destination *dest, const char *path, struct sr_err *err);
 /* Switches to the owner of a stopped node's data directory, so that the node can read what the
- * command writes there. Does nothing unless run as root, or if the master key has a different
- * owner. */
+ * command writes there. That happens only if the command runs as root, and the master key is a file
+ * of the same owner, because the command must still read it. Otherwise it needs
+ * sr_destination_restore_owner afterward. */
 void sr_destination_become_owner(const char *data_dir, const char *master_key_file);
-/* Gives the files that root has created in @data_dir to the owner of that directory. SR_IO. */
+/* Gives all files in @data_dir to the owner of that directory, because the node could not read
+ * those that root has created. SR_INVALID, SR_IO. */
 int sr_destination_restore_owner(const char *data_dir, const char *master_key_file,
                                  struct sr_err *err);
 

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Restores in two steps: downloads all archives of the plan, then builds a state from them in a new
- * data directory. After a failure the downloads are kept, and the partial state is deleted.
+ * Creates the data directory of a new cluster from the backups of an old one.
+ *
+ *   1. Download all archives of the plan: a full backup, and the incremental ones after it.
+ *   2. Build a state from them in a work directory.
+ *   3. Let the caller confirm the result.
+ *   4. Announce the new cluster, which stops the old one, and install the directory (create.h).
+ *
+ * A download can take hours, so the archives are kept for the next attempt after a failure. The
+ * partial state is deleted, and each attempt builds its own.
  */
 #include "node/datadir/from_backup.h"
 
@@ -14,6 +21,8 @@
 #include "node/datadir/create.h"
 #include "storage/backup/restore/fetch_all.h"
 
+/* Fails at once if the downloads do not fit, and not hours later. The state that is built from them
+ * is not counted. */
 static int check_space(struct sr_restore *restore, struct sr_err *err)
 {
     const struct sr_plan *plan = restore->plan;
@@ -42,6 +51,7 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
     restore->failed = NULL;
     SR_TRY(check_space(restore, err));
     int status = sr_fetch_all(&all, plan->steps, plan->step_count, &failed, err);
+    /* The caller can then replace that archive by another target's, or restore without it. */
     restore->failed = failed < plan->step_count ? plan->steps[failed] : NULL;
     return status;
 }
@@ -49,6 +59,8 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
 static int make_state(struct sr_restore *restore, struct sr_create *create,
                       struct sr_stage_result *ret, struct sr_err *err)
 {
+    /* The new cluster skips ahead of all revisions that the old one may have issued after the
+     * backup, because clients use them as fencing tokens (decision 0147). */
     struct sr_stage stage = {
         .plan = restore->plan,
         .fetch = restore->fetch,
@@ -69,14 +81,16 @@ static int make_state(struct sr_restore *restore, struct sr_create *create,
         stage.subjects.target = restore->targets.list[0];
     }
     SR_TRY(sr_stage_run(&stage, ret, err));
+    /* The takeover compares this point with the backups, to find those with records that it
+     * lacks. */
     create->old_revision = ret->staged.revision;
     create->old_commit_ms = ret->staged.time_ms;
     create->merged = ret->staged.merged;
     return SR_OK;
 }
 
-/* The account is only what this machine reports. The recovery key is what authorized the restore.
- */
+/* Adds the recovery key to the restore's audit entry. The account in that entry is only what this
+ * machine reports, whereas the key is what authorized the restore. */
 static void describe_origin(const struct sr_restore *restore, struct sr_audit_origin *origin)
 {
     const struct sr_recovery_private *key = restore->keys->recovery_private;
@@ -96,7 +110,8 @@ static int clear(const struct sr_restore *restore, struct sr_err *err)
     return sr_tree_remove(SR_PATH(restore->dest->work, "new"), err);
 }
 
-/* A restore to an earlier point loses writes on purpose, so it measures no recovery point. The
+/* Describes a restore that is only an exercise, for the report on its duration and data loss. A
+ * restore to an earlier point loses writes on purpose, so it measures no recovery point. The
  * revision of a time inside an archive is not known yet, and stays 0. */
 static Strongroom__Rehearsal describe_rehearsal(const struct sr_restore *restore)
 {
@@ -117,7 +132,9 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
     struct sr_restored created = {0};
     struct sr_store_point point = {0};
     const struct sr_plan *plan = restore->plan;
-    Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT; /* backups have none */
+    /* Backups have no membership. This one only passes on the mark of a rehearsal, which keeps all
+     * members of the new cluster from writing to the real targets. */
+    Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
     previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;
     SR_TRY(clear(restore, err));
@@ -126,10 +143,13 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
         (struct sr_create_source){plan->cluster_id, &previous, restore->takeover}, err));
     describe_origin(restore, &create.origin);
     SR_TRY(make_state(restore, &create, &created.result, err));
+    /* Some losses, such as records without a key, are known only now. The operator must accept them
+     * before the next step stops the old cluster. */
     if (restore->confirm != NULL) {
         SR_TRY(restore->confirm(restore->confirm_arg, &created.result, err));
     }
     SR_TRY(sr_create_finish(&create, &point, err));
+    /* Finishing has added the changes of access that arrived at the targets during the restore. */
     created.result.staged.merged = create.merged;
     created.cluster_id = create.cluster_id;
     created.member_id = create.member_id;

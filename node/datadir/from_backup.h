@@ -2,10 +2,15 @@
  *
  * Creates the data directory of a new cluster from the backups of an old one.
  *
- *   plan ──► fetch all steps ──► WORK/new, state staged ──► log, one rename ──► data_dir
+ *   plan ──► fetch all steps ──► WORK/new, state staged ──► log, installation ──► data_dir
  *
- * An interruption at any point leaves nothing at data_dir. Downloaded archives stay in WORK for the
- * next attempt.
+ * WORK is the work directory of the destination, so an interruption before the last step leaves no
+ * partial data directory. A download can take hours, so the archives stay in WORK for the next
+ * attempt.
+ *
+ * The plan lists the steps: a full backup, and the incremental backups after it. Call
+ * sr_restore_fetch, and then sr_restore_create. They are separate so that the caller can choose
+ * another plan if an archive is corrupt. Both block.
  */
 #ifndef SR_NODE_DATADIR_FROM_BACKUP_H
 #define SR_NODE_DATADIR_FROM_BACKUP_H
@@ -24,14 +29,20 @@ struct sr_restore {
     struct sr_fetch *fetch;    /* as sr_fetch_all takes it */
     const struct sr_archive_keyring *keys;
     struct sr_recovery_keys other_keys; /* as in struct sr_stage */
+    /* Where to find the subject keys. They are stored apart from the archives, so that an erasure
+     * can destroy them. Without a target, the first of the targets above is used. */
     struct sr_subject_source subjects;
-    struct sr_bytes control_rows;      /* as in struct sr_staged_options */
+    /* The latest users, legal holds, and erasures of all sources, as in struct sr_staged_options.
+     * They are installed because access must not go back in time with the records. */
+    struct sr_bytes control_rows;
     const struct sr_destination *dest; /* of data_dir */
-    bool drops_policy;                 /* as in struct sr_staged_options */
-    uint64_t rehearsal_ms;             /* when the rehearsal started; 0: this is none */
+    /* The new cluster takes the initial policy of its configuration instead of the restored one. */
+    bool drops_policy;
+    uint64_t rehearsal_ms; /* when the rehearsal started; 0: this is none */
     struct sr_create_takeover takeover;
     /* Called with what was built, before the takeover is announced or anything is installed. An
-     * error abandons the restore. Optional. */
+     * error abandons the restore. Optional. Some losses, such as records without a key, are known
+     * only then, and need the operator's consent. */
     int (*confirm)(void *arg, const struct sr_stage_result *result, struct sr_err *err);
     void *confirm_arg;
     /* For sr_fetch_all.progress and sr_stage.progress. */
@@ -51,9 +62,9 @@ struct sr_restored {
 /* Downloads the missing archives. Returns SR_NO_SPACE before downloading anything if they do not
  * all fit. Other errors are those of sr_fetch_all. */
 int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err);
-/* Make the data directory from the archives that were fetched. The ids and members of the
+/* Creates the data directory from the archives that were fetched. The IDs and members of the
  * configuration are replaced. SR_EXISTS: data_dir is not empty. Other errors are those of
- * sr_stage_run and of the storage. */
+ * sr_stage_run, of the storage, and of the callbacks that confirm and announce. */
 int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err);
 
 #endif

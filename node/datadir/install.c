@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Installs a received snapshot at startup. The files that exist determine where to resume:
+ * Installs a snapshot that this node has received from the leader. That happens at startup, when no
+ * thread uses the state or the log.
+ *
+ * The snapshot is staged in incoming/state, and the marker incoming/complete shows that it is
+ * whole. The installation renames state/ to replaced/, moves the staged state in, aligns the Raft
+ * log with it, and removes the marker. The state and the log must change together, so after a crash
+ * the next start finishes the job. The files that exist determine where to resume:
  *
  *   no complete                           nothing was installed, or all of it
  *   complete, incoming/state, state       start with the first step
@@ -70,7 +76,9 @@ int sr_shred_subject_keys(const char *state_path, struct sr_err *err)
     return SR_OK;
 }
 
-/* Remove @path and its files. It has no directories, and may be missing. */
+/* Removes @path and its files. It has no directories, and may be missing. Subject keys are
+ * overwritten first. An erasure destroys a person's key, and must not leave a copy in free
+ * blocks. */
 static int remove_dir(const char *path, struct sr_err *err)
 {
     SR_TRY(sr_shred_subject_keys(path, err));
@@ -96,6 +104,8 @@ int sr_incoming_open(const struct sr_datadir *dir, char ret_path[PATH_MAX], stru
 {
     struct paths paths;
     paths_of(dir, &paths);
+    /* The next start trusts the marker, so no transfer may change the staged files while it
+     * exists. */
     if (exists(paths.complete)) {
         return sr_err_set(err, SR_EXISTS,
                           "%s: a snapshot is waiting to be installed at the next start",
@@ -114,6 +124,7 @@ int sr_incoming_complete(const struct sr_datadir *dir, struct sr_err *err)
 {
     struct paths paths;
     paths_of(dir, &paths);
+    /* The names of the staged files must be durable before the marker is. */
     SR_TRY(sr_file_sync_dir(paths.staged, err));
     SR_TRY(sr_file_write(paths.complete, "", 0, err));
     return sr_file_sync_dir(paths.incoming, err);
@@ -124,7 +135,8 @@ bool sr_incoming_is_complete(const struct sr_datadir *dir)
     return sr_file_exists(dir->path, SR_DIR_INCOMING "/" SR_FILE_COMPLETE);
 }
 
-/* Deletes the marker file first, so that a crash leaves only an incomplete snapshot. */
+/* Deletes the marker file first, so that a crash leaves only an incomplete snapshot. In the other
+ * order, the next start would try to install a partly deleted one. */
 static int discard(const struct sr_datadir *dir, const struct paths *paths, struct sr_err *err)
 {
     if (!exists(paths->incoming)) {
@@ -157,12 +169,13 @@ struct installation {
     struct sr_raftlog_state log_state;
 };
 
-/* The point of the new state, wherever it is. */
+/* Opens the new state at @path, which shows that it is usable, and reads its log position. */
 static int read_point(struct installation *installation, const char *path, struct sr_err *err)
 {
     struct sr_store_options options = installation->options->store;
     struct sr_store *store = NULL;
     options.dir = path;
+    /* Otherwise a missing database would be created, and pass for an empty state. */
     options.must_exist = true;
     SR_TRY(sr_store_open(&options, &store, err));
     sr_store_point(store, &installation->point);
@@ -178,12 +191,14 @@ static int open_log(struct installation *installation, struct sr_err *err)
     return SR_OK;
 }
 
-/* Swap the states, after removing what an earlier installation has left. */
+/* Swaps the states, after removing what an earlier installation has left. */
 static int swap(struct installation *installation, struct sr_err *err)
 {
     const struct paths *paths = &installation->paths;
     const struct sr_datadir *dir = installation->dir;
     if (!exists(paths->database)) {
+        /* There is no old state, or a crash came after it was moved aside. Opening the data
+         * directory has then created an empty state/, which must not overwrite replaced/. */
         SR_TRY(remove_dir(dir->state_path, err));
     } else {
         SR_TRY(remove_dir(paths->replaced, err));
@@ -229,18 +244,26 @@ static int install(struct installation *installation, struct sr_err *err)
     bool has_old_state = exists(installation->paths.database);
     bool is_log_ahead = false;
     const Strongroom__V1__LineageFile *lineage = installation->dir->lineage;
+    /* A snapshot can be rejected only while it is staged and the old state is in place. After the
+     * first rename, the installation must finish.
+     *
+     * A detached node is a standby that is being promoted into a new cluster, and has reported its
+     * log position as final. The snapshot could move it ahead of that cluster. */
     if (staged && has_old_state && lineage != NULL && lineage->detached) {
         return reject_snapshot(installation, "a promotion relies on this node's position", err);
     }
     int status = read_point(
         installation, staged ? installation->paths.staged : installation->dir->state_path, err);
     if (status != SR_OK) {
+        /* A lack of space shows nothing about the snapshot, so it is kept for the next start. */
         return staged && has_old_state && err->status != SR_NO_SPACE
                    ? reject_snapshot(installation, err->text, err)
                    : status;
     }
     SR_TRY(open_log(installation, err));
     if (staged && has_old_state) {
+        /* If the node has caught up meanwhile, the log may have released entries that follow the
+         * snapshot. Nothing could then fill the gap between the two. */
         SR_TRY(sr_log_is_beyond(installation->log, &installation->log_state, &installation->point,
                                 &is_log_ahead, err));
     }
@@ -254,6 +277,8 @@ int sr_install(const struct sr_datadir *dir, const struct sr_install_options *op
     struct installation installation = {.dir = dir, .options = options};
     paths_of(dir, &installation.paths);
     if (!exists(installation.paths.complete)) {
+        /* A crash after the removal of the marker leaves the replaced state. That is kept if the
+         * current one has no database, because it is then the only state. */
         return exists(installation.paths.database) ? remove_dir(installation.paths.replaced, err)
                                                    : SR_OK;
     }

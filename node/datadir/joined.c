@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads and writes DIR/joined: a JoinReply in a message file.
+ * Reads and writes DIR/joined, which stores the cluster's response to this node's join request.
+ *
+ * An initial member derives its IDs from the configuration, but a later one gets them from the
+ * cluster. At each start, they are copied into the configuration together with the peers of that
+ * time, so the rest of the node treats both kinds alike. The response comes from a peer or from the
+ * disk, so it is validated in both cases, and sr_joined_apply relies on that.
  */
 #include "node/datadir/joined.h"
 
@@ -24,6 +29,8 @@ int sr_joined_check(const Strongroom__JoinReply *joined, struct sr_err *err)
     }
     for (size_t i = 0; i < joined->membership->n_members; i++) {
         const Strongroom__MemberInfo *member = joined->membership->members[i];
+        /* Another member may be a slot without a name, which no node has claimed. This one may
+         * not. */
         if (!sr_is_member(member, member->id != joined->member_id)) {
             return sr_err_set(err, SR_INVALID,
                               "join response in which member %016" PRIx64 " is malformed",
@@ -48,6 +55,7 @@ int sr_joined_read(const char *dir, Strongroom__JoinReply **ret, struct sr_err *
 
 int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct sr_err *err)
 {
+    /* A join precedes the first opening of the data directory. */
     if (mkdir(dir, 0700) != 0 && errno != EEXIST) {
         return sr_err_errno(err, SR_IO, errno, "create directory %s", dir);
     }
@@ -75,6 +83,7 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
                     struct sr_err *err)
 {
     const struct sr_config_member *own = sr_config_self(config);
+    /* Otherwise a wrong data_dir would make this node act under another member's ID. */
     if (strcmp(sr_cluster_member(joined->membership, joined->member_id)->name, config->name) != 0) {
         return sr_err_set(err, SR_REJECTED,
                           "data_dir %s has joined its cluster as member \"%.64s\", not as \"%s\"",
@@ -87,13 +96,16 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         const Strongroom__MemberInfo *from = joined->membership->members[i];
-        bool is_vacant = *from->name == 0; /* no node has joined in this slot yet */
+        /* No node has joined in this slot yet. It has no name, which a configured member must have.
+         * Position 0 is left for this node. */
+        bool is_vacant = *from->name == 0;
         if (from->id != joined->member_id && !is_vacant) {
             copy_member(&members[++kept], from);
         }
     }
     members[0] = *own; /* from the configuration: its addresses may have changed since */
     members[0].id = joined->member_id;
+    /* The role is the cluster's choice. */
     members[0].standby = sr_cluster_member(joined->membership, joined->member_id)->standby;
     sr_config_set_members(config, members, (unsigned)(kept + 1));
     config->cluster.id = joined->cluster_id;

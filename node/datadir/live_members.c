@@ -2,6 +2,11 @@
  *
  * Detects signs that the old cluster is still running before a new one is created from it, because
  * a split brain is worse than an outage.
+ *
+ * There are two signs: a surviving data directory that was written in the last minute, and a
+ * member's peer address that accepts TCP connections. Neither is proof, and a partition can hide a
+ * running member. So this file only reports them, and the operator must accept each to continue. An
+ * address that cannot be resolved or reached is no sign, since that is expected of a lost machine.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -19,7 +24,8 @@
 #define CHANGED_MS 60000
 #define CONNECT_MS 2000
 
-/* Whether a connection to it is accepted. */
+/* Whether the address @info accepts a connection. A lost machine does not respond at all, so the
+ * socket is nonblocking, and the wait is limited to CONNECT_MS. */
 static bool can_connect(const struct addrinfo *info)
 {
     int failed = 0;
@@ -32,6 +38,7 @@ static bool can_connect(const struct addrinfo *info)
     if (connect(fd, info->ai_addr, info->ai_addrlen) != 0) {
         struct pollfd wait = {.fd = fd, .events = POLLOUT};
         failed = errno;
+        /* After a timeout, the result stays EINPROGRESS. Otherwise SO_ERROR replaces it. */
         if (failed == EINPROGRESS && poll(&wait, 1, CONNECT_MS) == 1 &&
             getsockopt(fd, SOL_SOCKET, SO_ERROR, &failed, &size) != 0) {
             failed = errno;
@@ -41,7 +48,7 @@ static bool can_connect(const struct addrinfo *info)
     return failed == 0;
 }
 
-/* Of "host:port" or "[host]:port". */
+/* Whether any IP address of "host:port" or "[host]:port" accepts a connection. */
 static bool is_reachable(const char *address)
 {
     char host[256];
@@ -72,7 +79,9 @@ struct probes {
     void *arg;
 };
 
-/* Reports @address if it accepts connections. Each address is probed only once. */
+/* Reports @address if it accepts connections. Each address is probed only once. The sources mostly
+ * list the same ones, and each probe can take seconds. If the list is full, an address is still
+ * probed, but is not remembered. */
 static void probe_address(struct probes *probes, const char *address)
 {
     char text[512];
@@ -113,6 +122,7 @@ void sr_recover_detect_live_members(const struct sr_config *config,
         }
         probe_members(&probes, &sources[i]);
     }
+    /* A stale disk may not know all members, so the configured ones are probed too. */
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
         probe_address(&probes, config->cluster.members[i].peer_address);
     }

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Takes and tests the data directory lock. flock(2) has no query, so a test briefly takes the lock,
- * and startup retries.
+ * Takes and tests the lock that keeps two processes from writing to one data directory. The kernel
+ * releases an flock(2) when its holder exits, so a crash leaves no stale lock, and the file is
+ * never removed.
+ *
+ * flock(2) has no query, so a test briefly takes the lock. A node that starts at that moment must
+ * not fail, so it retries. It does not wait indefinitely, because a running node never releases the
+ * lock.
  */
 #include "node/datadir/lock.h"
 
@@ -49,6 +54,7 @@ bool sr_datadir_is_locked(const char *dir)
     if (fd < 0) {
         return false;
     }
+    /* The test takes a shared lock, so that two tests do not mistake each other for a node. */
     bool is_locked = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
     close(fd);
     return is_locked;

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs a message with its checksum, and verifies the checksum before it unpacks one.
+ * Stores a small file of the data directory as a packed protobuf message, followed by its SHA-256
+ * (decision 0164). With one format, no such file needs its own parser.
+ *
+ * Protobuf alone would accept an empty file, or one that is cut between two fields, as a message
+ * with default values. So the checksum is verified first. It has no key, and does not detect a
+ * deliberate change, so callers can also validate the fields. A file is replaced atomically, so a
+ * crash leaves the old content or the new one.
  */
 #include "node/datadir/message_file.h"
 
@@ -11,7 +17,8 @@
 #include "base/check.h"
 #include "base/file.h"
 
-#define HASH_BYTES     ((size_t)32)
+#define HASH_BYTES ((size_t)32)
+/* Limits the memory for a read. No valid file is this large, so a larger one counts as corrupt. */
 #define FILE_BYTES_MAX ((size_t)256 * 1024)
 
 static void hash(const uint8_t *data, size_t size, uint8_t out[HASH_BYTES])
@@ -48,6 +55,8 @@ int sr_message_file_read(const char *dir, const char *name, const ProtobufCMessa
         sr_message_free(message);
         return sr_err_set(err, SR_CORRUPT, "%s is truncated or corrupt", path);
     }
+    /* @ret points to a pointer of the caller's message type, which C does not allow to be assigned
+     * through a void **. */
     memcpy(ret, &message, sizeof(message));
     return SR_OK;
 }

@@ -2,6 +2,10 @@
  *
  * Stores one message in a small, unencrypted file of the data directory: the packed message,
  * followed by its SHA-256 (decision 0164). The functions block.
+ *
+ * With one format, no such file needs its own parser. The checksum detects corruption and
+ * truncation, which protobuf alone would often accept. It has no key, so it does not detect a
+ * deliberate change. A reader must therefore validate the fields that it relies on.
  */
 #ifndef SR_NODE_DATADIR_MESSAGE_FILE_H
 #define SR_NODE_DATADIR_MESSAGE_FILE_H

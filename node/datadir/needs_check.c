@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creates the marker file with mknod, which needs no disk block and no descriptor. Only the sync
- * needs one.
+ * Maintains the marker that makes the next start check the whole database (decision 0050). A normal
+ * start checks only a part, so without it a node would serve a corrupt file again after a restart.
+ *
+ * The marker is set when the node is already failing, also in a signal handler, and perhaps without
+ * free space or descriptors. So that code allocates nothing, and ignores errors. It creates the
+ * file with mknod, which needs no disk block and no descriptor. Only the sync needs a descriptor.
  */
 #include "node/datadir/needs_check.h"
 
@@ -33,5 +37,6 @@ void sr_needs_check_set(const char *data_dir)
 
 void sr_needs_check_clear(const char *data_dir)
 {
+    /* This needs no sync or check. If the marker stays, the next start only takes longer. */
     (void)unlink(SR_PATH(data_dir, MARKER));
 }

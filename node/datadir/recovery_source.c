@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Locks and copies a recovery source, and opens the copy like a node's directory. Then reads its
- * log backward to find its last term and the time of the last client write.
+ * Opens the data directory of a surviving member, so that a cluster that has lost its quorum for
+ * good can be recovered from it (decision 0012).
+ *
+ *   1. Lock the directory, so that no node changes it.
+ *   2. Copy it. Opening a log truncates its torn tail, and the original may be the last copy of the
+ *      data.
+ *   3. Open the copy like a node's directory.
+ *   4. Read its log backward. The last term ranks it among the sources, and the time of the last
+ *      command shows the operator how recent it is.
  */
 #include "node/datadir/recovery_source.h"
 
@@ -24,10 +31,12 @@
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
 
-/* How many entries to search for a command with a date. */
+/* How many entries to search for a command with a date. Beyond that, the date stays 0 for unknown.
+ * It does not affect which source is chosen. */
 #define DATED_ENTRIES_MAX 1000
 
-/* Take the lock without writing: the directory may be mounted read-only. */
+/* Takes the lock without writing, because the directory may be mounted read-only. A node creates
+ * the lock file when it starts, so a missing one is no error. */
 static int acquire_lock(struct sr_recovery_source *source, struct sr_err *err)
 {
     const char *path = SR_PATH(source->dir, SR_FILE_LOCK);
@@ -53,6 +62,7 @@ static int open_keyring(struct sr_recovery_source *source, struct sr_err *err)
 
 static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
 {
+    /* Without must_exist, a missing database would be created, and pass for an empty state. */
     struct sr_store_options store = {.dir = SR_PATH(source->copy, SR_DIR_STATE),
                                      .keyring = source->keyring,
                                      .cluster_id = source->cluster_id,
@@ -99,7 +109,10 @@ static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
     sr_store_point(source->store, &point);
     sr_buf_close(&point.configuration);
     source->stored_index = point.index;
+    /* An empty log ends where the state does. */
     source->last_term = point.term;
+    /* A node applies only entries that its own log has, and releases only those that its state has.
+     * Anything else means that files are missing, or are from different times. */
     if (state->last_index < point.index) {
         return sr_err_set(err, SR_CORRUPT,
                           "its log ends at %" PRIu64 ", before its state at %" PRIu64,
@@ -121,7 +134,8 @@ static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
     return SR_OK;
 }
 
-/* @copy is NULL: open it in place. */
+/* If @copy is NULL, the directory is opened in place. That is for commands that only examine a
+ * stopped member, and so need no space for a second copy of its data. */
 static int open_source(const char *dir, struct sr_master_key_source master_key, const char *copy,
                        struct sr_recovery_source *ret, struct sr_err *err)
 {
@@ -168,6 +182,8 @@ const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recover
     const struct sr_recovery_source *best = &sources[0];
     for (size_t i = 1; i < count; i++) {
         const struct sr_recovery_source *other = &sources[i];
+        /* As in a Raft election, the term counts first. A longer log of an earlier term can end in
+         * entries that a later leader has replaced. */
         if (other->last_term > best->last_term ||
             (other->last_term == best->last_term &&
              other->log_state.last_index > best->log_state.last_index)) {
@@ -181,6 +197,8 @@ const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recover
 
 int sr_recovery_source_replay(struct sr_recovery_source *source, struct sr_err *err)
 {
+    /* The whole log is applied. Without a quorum, it is unknown which entries were committed, but
+     * any of them may have been acknowledged to a client. */
     SR_TRY_PREFIX(
         sr_entries_replay(source->store, source->log, source->log_state.last_index, true, err), err,
         "%s: apply its log", source->dir);

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the scrub thread. After each step it sleeps long enough to stay at the configured rate.
+ * Runs the scrub, which periodically checks the database and the Raft log for corruption (decision
+ * 0050). A start reads only a part of them, so rarely used data would otherwise never be checked.
+ *
+ * After each step, the thread sleeps long enough to stay at the configured rate. It saves its
+ * progress regularly, so that a node that restarts often still completes a pass.
  *
  *   warm-up ──► idle ──due──► batches of the store ──► segments of the log, newest first ──► idle
  */
@@ -22,10 +26,14 @@
 #include "proto/budgets.h"
 #include "proto/file_names.h"
 
-#define NICE                     10
-#define NS_PER_MS                UINT64_C(1000000)
-#define NS_PER_S                 (1000 * NS_PER_MS)
-#define BATCH_BYTES_MAX          (UINT64_C(1) << 20)
+#define NICE      10
+#define NS_PER_MS UINT64_C(1000000)
+#define NS_PER_S  (1000 * NS_PER_MS)
+/* A batch holds a read transaction, during which LMDB reuses no freed page, and a stop waits for
+ * it. */
+#define BATCH_BYTES_MAX (UINT64_C(1) << 20)
+/* Saving syncs a file, so it is not done after each batch. A crash repeats this much of the
+ * pass. */
 #define SAVE_INTERVAL_NS         (10 * NS_PER_S)
 #define RETRY_NS                 (100 * NS_PER_MS)
 #define WARM_UP_BYTES_PER_SECOND (UINT64_C(64) << 20)
@@ -35,13 +43,15 @@
 struct sr_scrubber {
     struct sr_scrubber_options options;
     struct sr_scrub_progress progress;
+    /* These two are atomic, because a reload sets them on another thread. */
     _Atomic uint64_t interval_ms;
     _Atomic uint64_t bytes_per_second;
     struct sr_worker worker;
 };
 
-/* Reads the database into the page cache, unless it would evict pages in use (decision 0102).
- * Errors are left to the readers that need the data. */
+/* An uncached page blocks the client loop that reads it, and the map is read one page at a time.
+ * Reads the database into the page cache, unless it has a quarter of the node's memory or more, and
+ * so could evict pages in use. Errors are left to the readers that need the data. */
 static void warm_up(struct sr_scrubber *scrubber)
 {
     struct stat file;
@@ -52,7 +62,8 @@ static void warm_up(struct sr_scrubber *scrubber)
     }
     if (fstat(fd, &file) == 0 && (uint64_t)file.st_size < sr_budgets_memory() / 4) {
         SR_AUTO_PTR(sr_free) void *piece = sr_alloc(BATCH_BYTES_MAX);
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* the kernel must not read faster */
+        /* This disables the kernel's readahead, which would exceed the rate. */
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
         uint64_t next_ns = 0;
         for (off_t at = 0; at < file.st_size && sr_worker_sleep_until(&scrubber->worker, next_ns);
              at += (off_t)BATCH_BYTES_MAX) {
@@ -79,7 +90,8 @@ static uint64_t poll_interval_ms(const struct sr_scrubber *scrubber)
     return interval_ms < POLL_INTERVAL_MS ? interval_ms : POLL_INTERVAL_MS;
 }
 
-/* A completion date in the future also makes a pass due, so that a wrong clock cannot delay it. */
+/* Returns false if the thread must exit. A completion date in the future also makes a pass due, so
+ * that a wrong clock cannot delay it. */
 static bool wait_until_due(struct sr_scrubber *scrubber)
 {
     struct sr_scrub_progress *progress = &scrubber->progress;
@@ -104,10 +116,12 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
                    ? status
                    : sr_err_prefix(err, "scrub of the raft log");
     }
+    /* A batch is read at full speed, so it is limited to an eighth of a second's allowance. */
     uint64_t share = scrubber->bytes_per_second / 8;
     int status = sr_scrub_step(options->store, &progress->store,
                                share < BATCH_BYTES_MAX ? share : BATCH_BYTES_MAX, ret_bytes, err);
     if (status == SR_OK) {
+        /* The database is done, and every segment of the log is left. */
         progress->log_below = UINT64_MAX;
     }
     return status == SR_AGAIN ? SR_OK : status;
@@ -122,7 +136,9 @@ static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
         uint64_t started_ns = sr_clock_monotonic_ns();
         uint64_t bytes = 0;
         int status = step(scrubber, &bytes, err);
-        bool should_retry = status == SR_LIMIT || status == SR_NO_SPACE; /* memory, descriptors */
+        /* A lack of memory or descriptors shows nothing about the data, and must not stop the
+         * node. */
+        bool should_retry = status == SR_LIMIT || status == SR_NO_SPACE;
         if (status != SR_OK && !should_retry) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
@@ -145,8 +161,9 @@ static void *run(void *arg)
     struct sr_err err = {0};
     int status = SR_OK;
 
-    /* Not sr_background_thread: in the idle I/O class a read can wait for seconds, and the database
-     * grows while a batch is open. */
+    /* Only the CPU priority is lowered. sr_background_thread would also select the idle I/O class,
+     * where a read can wait for seconds. The database grows meanwhile, because LMDB reuses no freed
+     * page while the batch's read transaction is open. */
     (void)setpriority(PRIO_PROCESS, 0, NICE);
     warm_up(scrubber);
     while (status == SR_OK && wait_until_due(scrubber)) {
@@ -157,6 +174,8 @@ static void *run(void *arg)
                    progress->store.done_bytes, progress->store.indexed);
             *progress = (struct sr_scrub_progress){.completed_ms = sr_clock_wall_ms()};
         } else if (status != SR_AGAIN) {
+            /* The marker is set before the node is stopped. Without it, the next start would check
+             * only a part of the data, and serve the corrupt file again. */
             sr_needs_check_set(options->config->data_dir);
             options->on_failure(options->arg, &err);
         }

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Manages the seal marker file and the unseal socket. The marker is written in place, not renamed:
- * its existence alone seals the node, so this works on a full disk.
+ * Manages the marker file and the socket of a sealed node. A seal is the emergency stop: the node
+ * wipes its keys, and serves no records until an operator unseals it through the socket. The marker
+ * keeps a restart from undoing that (decision 0065).
+ *
+ * A seal must hold on a full or failing disk. So the marker is written in place, not renamed, and
+ * its existence alone seals the node. Under systemd, a second one is kept in the runtime directory,
+ * which is in memory, and so does not survive a reboot.
  */
 #include "node/datadir/seal_marker.h"
 
@@ -28,15 +33,18 @@ static const char *runtime_marker(char out[PATH_MAX])
 int sr_seal_marker_write(const char *data_dir, const char *note, struct sr_err *err)
 {
     char path[PATH_MAX];
+    /* The marker that needs no disk comes first, because the other write may hang or fail. */
     (void)sr_file_write(runtime_marker(path), note, strlen(note), &(struct sr_err){0});
     int status =
         sr_file_write(sr_path_join(path, data_dir, SR_FILE_SEALED), note, strlen(note), err);
+    /* If the file exists, the node is sealed, even if there was no space for the note. */
     return access(path, F_OK) == 0 ? sr_file_sync_dir(data_dir, err) : status;
 }
 
 bool sr_seal_marker_read(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
 {
     char path[PATH_MAX];
+    /* An I/O error counts as a marker, or a failing disk could unseal the node. */
     if (access(runtime_marker(path), F_OK) != 0 &&
         access(sr_path_join(path, data_dir, SR_FILE_SEALED), F_OK) != 0 && errno != EIO &&
         errno != ESTALE) {
@@ -68,10 +76,13 @@ int sr_unseal_socket(const char *data_dir, bool listens)
     if (dir < 0) {
         return -errno;
     }
-    struct sockaddr_un address = {.sun_family = AF_UNIX}; /* too short for the real path */
+    /* sun_path has only 108 bytes, which data_dir can exceed. So the address names the directory by
+     * its descriptor. */
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SR_FILE_UNSEAL,
                    dir);
     if (listens) {
+        /* The socket of an earlier process would make bind fail. */
         (void)unlinkat(dir, SR_FILE_UNSEAL, 0);
     }
     const struct sockaddr *to = (const struct sockaddr *)&address;

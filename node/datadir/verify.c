@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks the files of an open data directory that only a start reads.
+ * Checks, while a node runs, the small files of its data directory that the next start needs
+ * (decision 0070).
+ *
+ * Open files keep working after they are deleted, or after another disk is mounted over them. The
+ * node would keep acknowledging writes that its next start could not read. So each file is opened
+ * by its path again, and compared with what the node has loaded. Other I/O errors are passed on
+ * unchanged, because they do not show that a file is gone.
  */
 #include <string.h>
 
@@ -15,6 +21,8 @@ static int verify_format(const struct sr_datadir *dir, struct sr_err *err)
     struct sr_datadir stored = {.lock_fd = -1};
     memcpy(stored.path, dir->path, sizeof(stored.path));
     int status = sr_format_read(&stored, err);
+    /* The incarnation is random for each directory, so it also exposes another directory of the
+     * same member. A file without the started flag is an old copy from before the first start. */
     if (status == SR_NOT_FOUND || status == SR_FORMAT ||
         (status == SR_OK && (stored.incarnation != dir->incarnation || !stored.started))) {
         return sr_err_set(err, SR_CORRUPT, "%s/format was removed or modified", dir->path);
@@ -37,11 +45,14 @@ int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *conf
                       struct sr_err *err)
 {
     SR_TRY(verify_format(dir, err));
+    /* Only a node that has joined has this file, from which a start takes its IDs. */
     if (config->cluster.joined) {
         SR_TRY(verify_joined(dir, err));
     }
     SR_TRY(sr_keyring_verify_file(dir->keyring, SR_PATH(dir->path, SR_FILE_KEYRING), err));
     int status = sr_file_verify_open(SR_PATH(dir->path, SR_FILE_LOCK), dir->lock_fd, err);
+    /* Without the lock file, a second process could open the directory. But no data is lost, so
+     * that is not reported as corruption. */
     if (status == SR_CORRUPT) {
         status = err->status = SR_REJECTED;
     }

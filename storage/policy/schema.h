@@ -38,7 +38,7 @@ struct sr_config_key {
     enum sr_weaker weaker;
     bool is_zero_unlimited; /* 0, or an empty list, is higher than any other value */
     bool is_required;
-    bool is_reloadable; /* node/reload.c applies a change without a restart */
+    bool is_reloadable; /* node/daemon/reload.c applies a change without a restart */
     size_t offset;
     size_t size;
     size_t count_offset;

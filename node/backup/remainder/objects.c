@@ -1,10 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists and deletes the objects of a superseded cluster. The retention rules treat its full backups
- * as the oldest of this cluster's own.
+ * Lists and deletes the objects of a superseded cluster at one backup target. That is a cluster
+ * that this one has replaced by a restore, a recovery, or a promotion (decision 0205).
  *
- * The digests of its newest backups show that it is inherited. So those are deleted last: its
- * incremental backups go oldest first, and its newest full backup after all others.
+ * Its subject keys, which encrypt the records of each person, must be deleted, or no erasure could
+ * complete. Its backups expire gradually: the retention rules treat its full backups as the oldest
+ * of this cluster's own. The caller (survey.c) has checked that deleting is safe, and that the
+ * backups are inherited, which means that this cluster has their contents or has given them up.
+ *
+ * Only the digests of the newest backups show that they are inherited. If those were deleted first,
+ * the rest would appear unread, and would block all erasures. So incremental backups are deleted
+ * oldest first, and the newest full backup after all others.
+ *
+ * Several members can delete at once, so an object that is already missing is no error.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,8 +27,11 @@
 #include "storage/backup/manifest.h"
 #include "storage/backup/subject_keys.h"
 
+/* The callback of a listing must not call the target, so names are collected first, and deleted
+ * afterward. A full batch is followed by another listing. */
 #define BATCH_MAX 256
-/* Later full backups are considered once earlier ones are deleted. */
+/* Limits the memory of a listing. Later full backups are considered once earlier ones are
+ * deleted. */
 #define FULL_BACKUPS_MAX ((size_t)4 * SR_BACKUP_ENTRIES_MAX)
 
 void sr_superseded_init(struct sr_superseded *superseded, char *target, uint64_t cluster_id)
@@ -61,6 +72,9 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
         entry->revision = parts.revision > entry->revision ? parts.revision : entry->revision;
         return SR_OK;
     }
+    /* Backups are counted by their archives, so one whose deletion was interrupted after the
+     * manifest is found again. The object's time stands in for the start of the backup, which only
+     * its manifest has. */
     struct sr_retained full = {
         .sequence = parts.sequence, .revision = parts.revision, .started_ms = object->modified_ms};
     entry->backups++;
@@ -81,10 +95,12 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     struct listing listing = {.superseded = superseded, .names = names};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", entry->cluster_id);
+    /* A survey lists a cluster again after deleting, and must not count its backups twice. */
     sr_buf_clear(&superseded->full);
     superseded->incrementals = entry->backups = entry->n_newest = 0;
     entry->revision = 0;
-    /* The time stays after the last backup has expired, to show that there were some. */
+    /* The time stays after the last backup has expired, to show that there were some. The survey
+     * keeps reporting a cluster that has this time. */
     entry->newest_ms = known != NULL ? known->newest_ms : entry->newest_ms;
     SR_TRY(sr_target_list(task->target, prefix, add_to_listing, &listing, err));
     return sr_superseded_find_newest(task, catalog, names, superseded, err);
@@ -92,12 +108,17 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
 
 /* ---- Subject keys ---- */
 
-/* The uploader of this cluster's keys verifies afterward that no version is left. */
+/* Deletes the subject keys that @cluster_id has stored. The uploader of this cluster's keys
+ * verifies afterward that no version is left. @lineage identifies the keys that this cluster shares
+ * with those that it was restored or recovered from, so the keys of an unrelated store are not
+ * touched. */
 static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t cluster_id,
                        struct sr_err *err)
 {
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     struct sr_err ignored = {0};
+    /* In a versioned bucket, a key can remain as an old version that an ordinary listing omits. But
+     * not every target allows versions to be listed. */
     if (sr_subject_keys_list_versions(target, lineage, &list, &ignored) != SR_OK) {
         SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
     }
@@ -114,10 +135,13 @@ int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluste
                               struct sr_err *err)
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    /* A cluster without an erasure state has no subject keys. */
     if (state->epoch == 0) {
         return SR_OK;
     }
     SR_TRY(delete_keys(task->target, state->lineage, cluster_id, err));
+    /* The policy can give the keys a separate location (subject_keys_url). A copy in either place
+     * would keep an erased subject readable. */
     if (task->separate_target != NULL) {
         SR_TRY(delete_keys(task->separate_target, state->lineage, cluster_id, err));
     }
@@ -135,7 +159,9 @@ struct deletion {
     size_t count;
 };
 
-/* SR_EXISTS, without @err: the object is locked. */
+/* SR_EXISTS, without @err: the object is locked. An object lock protects a backup until a set time,
+ * even against this cluster. That is no failure, and a later survey deletes the object. The lock is
+ * read first, because the target would reject the deletion with an error. */
 static int delete_object(const struct deletion *deletion, const char *name, struct sr_err *err)
 {
     struct sr_target_object object;
@@ -162,13 +188,16 @@ static int delete_backup(const struct deletion *deletion, const struct sr_object
     if (parts->kind == SR_ARCHIVE_FULL) {
         sr_test_result_name(parts->cluster_id, parts->sequence, name);
         int status = delete_object(deletion, name, err);
-        SR_TRY(status == SR_EXISTS ? SR_OK : status); /* it holds no records */
+        /* A locked result of a restore test has no records, so it need not keep the archive. */
+        SR_TRY(status == SR_EXISTS ? SR_OK : status);
     }
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_ARCHIVE, name);
     return delete_object(deletion, name, err);
 }
 
+/* Whether the full backup @parts is the one whose digest shows that the others are inherited. If
+ * the entry has a full backup, that comes first. */
 static bool is_newest(const Strongroom__SupersededBackups *entry,
                       const struct sr_object_parts *parts)
 {
@@ -176,6 +205,9 @@ static bool is_newest(const Strongroom__SupersededBackups *entry,
            entry->newest[0]->sequence == parts->sequence;
 }
 
+/* Deletes the expired full backups, and sets deletion->incremental_before. The retention rules
+ * decide on one list, in which this cluster's backups follow the superseded ones. Otherwise the
+ * rules would keep the newest superseded backup forever. */
 static int delete_full_backups(struct deletion *deletion, const Strongroom__BackupCatalog *catalog,
                                const struct sr_superseded *superseded, struct sr_err *err)
 {
@@ -207,6 +239,9 @@ static int delete_full_backups(struct deletion *deletion, const Strongroom__Back
                                         .kind = SR_ARCHIVE_FULL,
                                         .sequence = list[i].sequence,
                                         .revision = list[i].revision};
+        /* The newest stays while any other backup does, even if that is only locked. The
+         * incremental backups were counted before their deletion, so it takes a later survey to
+         * delete the last full one. */
         bool stays = list[i].keep || (has_others && is_newest(&superseded->entry, &parts));
         int status = stays ? SR_EXISTS : delete_backup(deletion, &parts, err);
         SR_TRY(status == SR_EXISTS ? SR_OK : status);
@@ -215,7 +250,8 @@ static int delete_full_backups(struct deletion *deletion, const Strongroom__Back
     return SR_OK;
 }
 
-/* Incremental backups are listed oldest first, and the listing stops at the first one to keep. */
+/* Incremental backups are listed oldest first, and the listing stops at the first one to keep.
+ * SR_LIMIT is the way to stop it, and is not an error here. */
 static int add_to_batch(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct deletion *deletion = arg;
@@ -225,6 +261,8 @@ static int add_to_batch(void *arg, const struct sr_target_object *object, struct
     if (!sr_object_parse(object->name, &parts) || parts.type != SR_OBJECT_ARCHIVE) {
         return SR_OK;
     }
+    /* Age alone is not enough, because a restore to a recent time needs all incremental backups
+     * since the full one before it. */
     bool is_expired = parts.revision < deletion->incremental_before &&
                       object->modified_ms + days * SR_DAY_MS < deletion->now_ms;
     if (!is_expired) {
@@ -245,7 +283,9 @@ static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
         for (size_t i = 0; i < deletion->count; i++) {
             status = delete_backup(deletion, &deletion->batch[i], err);
             if (status == SR_EXISTS) {
-                return SR_OK; /* the later ones are locked too */
+                /* Skipping a locked backup could delete the newest before it, and it would then
+                 * appear unread. */
+                return SR_OK;
             }
             SR_TRY(status);
         }
@@ -255,13 +295,14 @@ static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
 
 /* ---- Audit segments ---- */
 
-/* This cluster's audit log continues in them, so they are deleted only when their entries expire.
- */
+/* Deletes the parts of the audit log that @cluster_id has moved to the target. This cluster's audit
+ * log continues them, so they are deleted only when their entries expire. */
 static int delete_segments(const struct sr_survey_task *task,
                            const Strongroom__BackupCatalog *catalog, uint64_t cluster_id,
                            struct sr_err *err)
 {
     uint64_t until = sr_audit_expired_until(catalog, task->config->name);
+    /* The bound is 0 while no entry has expired. Each call deletes a limited batch. */
     for (bool is_done = until == 0; !is_done;) {
         SR_TRY(sr_audit_delete_segments(task->target, cluster_id, until, &is_done, err));
     }
@@ -272,9 +313,12 @@ int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err)
 {
+    /* The earliest plausible time is used, so that a jump of the wall clock expires nothing. */
     struct deletion deletion = {.task = task,
                                 .cluster_id = superseded->entry.cluster_id,
                                 .now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms};
+    /* The full backups come first, because those that stay determine which incremental ones are
+     * needed. */
     SR_TRY(delete_full_backups(&deletion, catalog, superseded, err));
     SR_TRY(delete_incrementals(&deletion, err));
     return delete_segments(task, catalog, deletion.cluster_id, err);

@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Surveys the objects of superseded clusters at one target, and deletes those that this cluster has
- * inherited (decision 0205, storage/state/backup/remainder.h):
+ * Surveys the objects of superseded clusters at one target (decision 0205). Those are the clusters
+ * that this one has replaced by a restore, a recovery, or a promotion.
+ *
+ * Their subject keys, which encrypt the records of each person, would keep an erased person's
+ * records readable, so no erasure completes while they exist. So the survey deletes the objects
+ * that are inherited, which means that this cluster has their contents or has given them up.
+ * Anything else is a remainder, which can have records or legal holds that this cluster lacks. It
+ * is kept, and recorded in the replicated catalog (storage/state/backup/remainder.h).
  *
  *   survey.c    finds the clusters, decides whether a deletion is safe, and reports to the catalog
  *   objects.c   lists and deletes the objects of one cluster
  *   newest.c    finds the manifests that stand for all of its backups
  *
  * It has a thread of its own, so that neither a backup nor a proposal without a quorum delays it.
- * All members do this independently, because each step can be repeated. Private to node/backup;
- * blocks.
+ * All voters that have a leader do this independently, because each step can be repeated. Private
+ * to node/backup; blocks.
  */
 #ifndef SR_NODE_BACKUP_REMAINDER_SURVEY_H
 #define SR_NODE_BACKUP_REMAINDER_SURVEY_H
@@ -22,38 +28,58 @@
 struct sr_survey_task {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
-    const struct sr_announcer *announcer; /* of the same target */
+    /* Of the same target. It shows whether another cluster is still running. */
+    const struct sr_announcer *announcer;
     struct sr_target *target;
-    struct sr_target *separate_target; /* its subject_keys_url; NULL: it has none */
+    /* Its subject_keys_url, or NULL. Keys must be deletable, so they can be stored apart from
+     * locked backups. The survey looks for them in both places. */
+    struct sr_target *separate_target;
     /* When each step is due, by the monotonic clock. */
     uint64_t survey_ns;
+    /* A cheaper check between surveys, for keys whose upload was in flight during the takeover. */
     uint64_t late_keys_ns;
-    /* What a deletion depends on. A change makes a survey due at once. */
+    /* What a deletion depends on. A change makes a survey due at once, or erasures could wait an
+     * hour for the next. */
     struct sr_survey_inputs {
-        uint64_t inherited; /* counts the entries, and again those with records */
+        /* Counts the catalog's inherited backups, and again those with records, because a discard
+         * can change an entry without adding one. */
+        uint64_t inherited;
+        /* Of this cluster's newest reliable full backup, without which nothing is deleted; 0:
+         * none. */
         uint64_t backup_sequence;
+        /* No other cluster stores heartbeats. One that is still running can add backups with
+         * further legal holds. */
         bool are_others_silent;
+        /* Every target and standby region has all erasures, so no takeover could undo one. */
         bool are_erasures_witnessed;
     } inputs;
-    bool has_failed; /* the last survey, which was logged */
+    /* The last survey has failed, so a further failure is not logged. */
+    bool has_failed;
 };
 
 /* Opens the target of @announcer without connecting. Errors are those of sr_target_open. Always
  * close @task. */
 int sr_survey_open(struct sr_survey_task *task, const struct sr_backup_context *context,
                    const struct sr_announcer *announcer, struct sr_err *err);
-void sr_survey_cancel(struct sr_survey_task *task); /* any thread */
-void sr_survey_close(struct sr_survey_task *task);  /* accepts a zeroed or closed task */
+/* Makes a blocked step, and all later requests, fail soon, so that the thread can be joined. Any
+ * thread. */
+void sr_survey_cancel(struct sr_survey_task *task);
+void sr_survey_close(struct sr_survey_task *task); /* accepts a zeroed or closed task */
 
 /* Does what is due, and reports its own errors. */
 void sr_survey_step(struct sr_survey_task *task);
 
 /* ---- objects.c: these fail with the target's error ---- */
 
-/* The objects of one superseded cluster at the target. It points into itself. Close it. */
+/* The objects of one superseded cluster at the target. It points into itself, so it must not be
+ * copied. Release it with sr_superseded_close. */
 struct sr_superseded {
     Strongroom__SupersededBackups entry;
-    struct sr_buf full; /* struct sr_retained, by sequence */
+    /* The full backups, as struct sr_retained in order of sequence. The retention rules decide on
+     * the whole list. */
+    struct sr_buf full;
+    /* While any incremental backup is left, the newest full one is kept, because its digest shows
+     * that the backups are inherited. */
     uint64_t incrementals;
     /* The memory of the entry. */
     Strongroom__ManifestDigest *newest[SR_NEWEST_BACKUPS_MAX];
@@ -62,35 +88,44 @@ struct sr_superseded {
     char error[SR_BACKUP_REASON_BYTES_MAX];
 };
 
+/* @target is the name of the target, and is borrowed. */
 void sr_superseded_init(struct sr_superseded *superseded, char *target, uint64_t cluster_id);
 void sr_superseded_close(struct sr_superseded *superseded);
 /* Lists the backups again, and gets the digests of the newest. Those that @catalog has are not
- * downloaded again, unless they were made for another target. */
+ * downloaded again, because they may be in cold storage by now. That does not apply to invalid
+ * ones, or to those made for another target. After an error, the entry is incomplete, and must not
+ * be reported, because it could hide a remainder. */
 int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog,
                        struct sr_superseded *superseded, struct sr_err *err);
-/* For an inherited cluster: deletes all versions of its subject keys. */
+/* For an inherited cluster: deletes all versions of its subject keys. The caller must have checked
+ * that this is safe. After an error, some may be left, and the call can be repeated. */
 int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluster_id,
                               struct sr_err *err);
-/* Likewise: deletes its expired backups, unless they are locked, and its expired audit segments. */
+/* Likewise: deletes its expired backups, unless they are locked, and its expired audit segments.
+ * @superseded is not updated, so list it again before reporting it. */
 int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err);
 
 /* ---- newest.c ---- */
 
-/* The most manifests of one kind that a survey reads for one cluster. */
+/* The most manifests of one kind that a survey reads for one cluster, since a month can have
+ * 260,000. If those do not show that the rest is inherited, it counts as a remainder. */
 #define SR_SURVEY_MANIFESTS_MAX 1024
 
 /* The last manifests of each kind in a listing. Zero it first. */
 struct sr_manifest_names {
     struct sr_manifest_ring {
         struct sr_object_parts list[SR_SURVEY_MANIFESTS_MAX];
-        size_t count;             /* of all that were added */
-        int64_t omitted_revision; /* the highest of those that the ring has lost */
+        size_t count; /* of all that were added */
+        /* The highest revision of those that the ring has lost. Incremental backups from before the
+         * last full one do not matter, so losing only those causes no remainder. */
+        int64_t omitted_revision;
     } full, incremental;
 };
 
-/* Adds a manifest. Call it in the order of the listing. */
+/* Adds a manifest. Call it in the order of the listing, which is ascending, so that the ring keeps
+ * the highest sequences. */
 void sr_manifest_names_add(struct sr_manifest_names *names, const struct sr_object_parts *parts);
 /* Fills the empty list superseded->entry.newest. Fails with the target's error. */
 int sr_superseded_find_newest(const struct sr_survey_task *task,

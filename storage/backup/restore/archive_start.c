@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Feeds an archive reader one verified group at a time, and stops after the chunks that are needed.
+ * Reads the policy or the control rows (users, holds, erasures, and other facts about access) from
+ * the start of a backup's archive, without downloading the records that follow them.
+ *
+ * Any writer of the target can encrypt an archive for the public recovery keys, so only the signed
+ * manifest shows that an archive is genuine. The digest of the whole archive is of no use for a
+ * partial read. But the manifest also has a digest for each group of 8 MiB. So this file downloads
+ * one group at a time into memory, and the archive reader gets no byte before its whole group
+ * matches.
  */
 #include "storage/backup/restore/archive_start.h"
 
@@ -23,6 +30,7 @@ struct download {
     struct sr_archive_reader *reader;
 };
 
+/* The group is still encrypted, so it needs no wiping. The reader wipes its own plaintext. */
 static void download_close(struct download *download)
 {
     sr_archive_reader_close(download->reader);
@@ -36,6 +44,8 @@ static int append(void *group, const void *data, size_t size, struct sr_err *err
     return SR_OK;
 }
 
+/* Opening the manifest has checked that it has exactly one digest for each group of its size, so
+ * neither the index nor the remaining size can be out of range. */
 static int fetch_group(struct download *download, struct sr_err *err)
 {
     const Strongroom__Manifest *body = download->manifest->body;
@@ -54,6 +64,7 @@ static int fetch_group(struct download *download, struct sr_err *err)
     return SR_OK;
 }
 
+/* Supplies the archive reader with verified bytes. A size of 0 marks the end of the archive. */
 static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
 {
     struct download *download = arg;
@@ -70,22 +81,30 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
     return SR_OK;
 }
 
-/* The wrapped keys are in the first group, so another keyring needs no further download. */
+/* Tries each keyring in turn, because the keys may have changed between backups. The wrapped keys
+ * are in the first group, so another keyring needs no further download. */
 static int open_reader(struct download *download, const struct sr_archive_keyring *keyrings,
                        size_t count, struct sr_err *err)
 {
+    /* This is the result if there is no keyring. Only SR_KEY leads to the next one, because another
+     * key does not help against corruption or an outage. */
     int status = sr_err_set(err, SR_KEY, "no key that decrypts it was given");
     download->source = (struct sr_archive_source){.get = get, .arg = download};
+    /* Only the last group is in memory, so the reader can restart only while that is the first. */
     for (size_t i = 0; i < count && status == SR_KEY && download->groups <= 1; i++) {
         download->offset = 0;
         download->keys = sr_archive_keys_of(&keyrings[i]);
         status = sr_archive_reader_open(&download->source, &download->keys, &download->reader, err);
     }
     SR_TRY(status);
+    /* The callers go by the cluster, kind, and revisions in the manifest, so the archive must
+     * agree. */
     return sr_manifest_check_header(download->manifest, sr_archive_reader_header(download->reader),
                                     err);
 }
 
+/* The first chunk is a header that has the policy. Its format differs between the two kinds of
+ * backups. */
 static int read_policy(struct download *download, struct sr_buf *out, struct sr_err *err)
 {
     struct sr_snapshot_chunk chunk = {0};
@@ -105,11 +124,18 @@ static int read_control_rows(struct download *download, struct sr_buf *out, stru
 {
     struct sr_snapshot_chunk chunk = {0};
     uint64_t count = 0;
+    /* The manifest counts the rows, so the download can stop right after the last one. That skips
+     * the content hash at the archive's end, which is safe because each group has matched its
+     * signed digest. */
     while (count < download->manifest->body->control_rows) {
+        /* Success here would let a takeover silently lack a change of access. */
         if (chunk.last) {
             return sr_err_set(err, SR_CORRUPT, "it lacks control rows that its manifest counts");
         }
         SR_TRY(sr_archive_reader_next(download->reader, &chunk, err));
+        /* The first byte is the chunk's kind. The header and other tables precede the rows. The
+         * archive reader rejects an empty chunk and a truncated row, so neither needs a check
+         * here. */
         if (chunk.data.data[0] != SR_SNAPSHOT_CONTROL) {
             continue;
         }
@@ -123,6 +149,8 @@ static int read_control_rows(struct download *download, struct sr_buf *out, stru
     return SR_OK;
 }
 
+/* A takeover, which replaces the cluster, calls these two even for backups that it does not
+ * restore. The policy names further targets, and the rows keep access from going back in time. */
 int sr_archive_read_policy(const struct sr_manifest *manifest, struct sr_target *target,
                            const struct sr_archive_keyring *keyrings, size_t count,
                            struct sr_buf *out, struct sr_err *err)

@@ -1,10 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Downloads one archive, and checks each group of 8 MiB as soon as it is complete.
+ * Downloads the archive of one backup from a target into a local file. That can take hours, so an
+ * interrupted download must resume, and corruption must be found early. The backup's signed
+ * manifest has a digest for each group of 8 MiB, and each group is checked as soon as it is
+ * complete.
  *
  *   keep the complete groups that match ──► download the rest ──► compare each group
  *                                                  ▲                     │ mismatch
  *                                                  └──── retry once ─────┘
+ *
+ * The file is named NAME.part until all groups match. Nothing is synced, and no position is stored:
+ * every attempt hashes what is on disk again, which also finds whatever a crash has lost. After an
+ * error, the partial file therefore stays for the next attempt. The groups cover every byte, so the
+ * digest of the whole archive is not computed.
  */
 #include "storage/backup/restore/fetch.h"
 
@@ -22,6 +30,8 @@
 #include "base/check.h"
 #include "base/file.h"
 
+/* The size of the buffer with which an earlier download is read back. It affects only speed and
+ * memory. */
 #define CHUNK_BYTES ((size_t)256 * 1024)
 #define NO_GROUP    SIZE_MAX
 
@@ -42,10 +52,12 @@ struct download {
 int sr_fetch_path(const struct sr_fetch *fetch, const struct sr_manifest *manifest,
                   char ret_path[PATH_MAX], struct sr_err *err)
 {
+    /* The 8 extra bytes leave space for the suffix ".part". */
     if (strlen(fetch->dir) + 1 + strlen(manifest->body->object) + 8 >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "%s: path is too long", fetch->dir);
     }
     sr_path_join(ret_path, fetch->dir, manifest->body->object);
+    /* Object names have slashes. Replacing them keeps all archives in one directory. */
     for (char *at = ret_path + strlen(fetch->dir) + 1; *at != '\0'; at++) {
         *at = (char)(*at == '/' ? '-' : *at);
     }
@@ -75,7 +87,9 @@ static uint64_t group_end(const struct download *download, size_t group)
     return end < download->size ? end : download->size;
 }
 
-/* Whether the group that has just been completed matches the manifest. */
+/* Whether the group that has just been completed matches the manifest. Starts the digest of the
+ * next one. Opening the manifest has checked that it has a digest for each group of its size, so no
+ * target can fail the assertion. */
 static bool group_matches(struct download *download, size_t group)
 {
     uint8_t sum[EVP_MAX_MD_SIZE];
@@ -87,6 +101,8 @@ static bool group_matches(struct download *download, size_t group)
 
 /* ---- Resuming ---- */
 
+/* Hashes the file from *ret_at up to @end, or up to its end if it is shorter, and advances
+ * *ret_at. */
 static int read_group(struct download *download, uint64_t end, uint8_t *chunk, uint64_t *ret_at,
                       struct sr_err *err)
 {
@@ -115,7 +131,9 @@ static int check_stopping(const struct sr_fetch *fetch, struct sr_err *err)
                : SR_OK;
 }
 
-/* Keeps the leading complete groups that match, and truncates the rest. */
+/* Keeps the leading complete groups that match, and truncates the rest. A partial group cannot be
+ * verified, so it is downloaded again. So are the groups after a mismatch, because the download is
+ * a single range up to the end. */
 static int keep_groups(struct download *download, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) uint8_t *chunk = sr_alloc(CHUNK_BYTES);
@@ -133,6 +151,7 @@ static int keep_groups(struct download *download, struct sr_err *err)
     if (ftruncate(download->fd, (off_t)download->offset) != 0) {
         return sr_err_errno(err, SR_IO, errno, "truncate the partial download");
     }
+    /* Discard what a partial group has added to the digest. */
     begin_group(download);
     download->fetch->kept_bytes += download->offset;
     return SR_OK;
@@ -144,6 +163,8 @@ static int write_chunk(struct download *download, const uint8_t *data, size_t si
                        struct sr_err *err)
 {
     int failed = sr_file_pwrite(download->fd, data, size, download->offset);
+    /* A restore test shares the disk with a running node, whose syncs a large backlog of unwritten
+     * pages would delay. */
     if (failed == 0 && download->fetch->is_background) {
         failed = sr_write_behind_to(&download->write_behind, download->offset + size);
     }
@@ -154,6 +175,8 @@ static int write_chunk(struct download *download, const uint8_t *data, size_t si
     size_t group = group_at(download->offset);
     download->offset += size;
     if (download->offset == group_end(download, group) && !group_matches(download, group)) {
+        /* Only an error ends the transfer. The flag lets download_rest distinguish this one from an
+         * error of the target, and retry. */
         download->differs = true;
         download->offset = (uint64_t)group * SR_ARCHIVE_GROUP_BYTES;
         return sr_err_set(err, SR_CORRUPT, "digest mismatch");
@@ -169,9 +192,12 @@ static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
     int status = check_stopping(fetch, err);
     fetch->fetched_bytes += size;
     SR_TRY(status);
+    /* The data is split at the ends of groups, because each group has its own digest. */
     while (size > 0) {
         uint64_t space = group_end(download, group_at(download->offset)) - download->offset;
         size_t part = size < space ? size : (size_t)space;
+        /* The object is longer than its manifest records. Stop before it fills the disk. The check
+         * is called only for its error message, and fails on the size, so the digest is a dummy. */
         if (download->offset == download->size) {
             static const uint8_t none[SR_MANIFEST_HASH_BYTES];
             return sr_manifest_check_object(download->manifest, download->size + 1, none, err);
@@ -186,7 +212,9 @@ static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
     return SR_OK;
 }
 
-/* The object ends before @offset. Find out how long it is. */
+/* Explains why the target has rejected the range of a resumed download. A truncated object is
+ * corrupt, and a restore may skip it. If the object is long enough by now, another attempt may
+ * work. */
 static int diagnose_short_object(const struct download *download, struct sr_err *err)
 {
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
@@ -207,7 +235,10 @@ static int reject_group(const struct download *download, struct sr_err *err)
                       group_end(download, download->retried_group));
 }
 
-/* Go back to the start of a group that differs. SR_OK: download again from there. */
+/* Goes back to the start of a group that differs, because it may have been corrupted in transit.
+ * After a second mismatch of the same group, the stored object is taken to be wrong. The download
+ * never returns to an earlier group, so remembering one is enough to bound the retries. SR_OK:
+ * download again from there. */
 static int rewind_group(struct download *download, struct sr_err *err)
 {
     size_t group = group_at(download->offset);
@@ -229,19 +260,24 @@ static int download_rest(struct download *download, struct sr_err *err)
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
     struct sr_target *target = download->fetch->target;
     const char *name = download->manifest->body->object;
+    /* A mismatch that a retry repairs must not leave an error in @err. */
     struct sr_err local = {0};
     int status = SR_OK;
     do {
+        /* The length 0 requests all the rest, which also reveals an object that is too long. */
         status = sr_target_get(target, name, download->offset, 0, on_data, download, &local);
     } while (download->differs && (status = rewind_group(download, &local)) == SR_OK);
+    /* The target reports a range that starts beyond the object's end as SR_INVALID. */
     if (status == SR_INVALID && download->offset > 0) {
         status = diagnose_short_object(download, &local);
     }
+    /* A manifest is uploaded after its archive, so this is not just an unfinished upload. */
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, status,
                           "truncated: %s is missing, although its manifest exists (%s)", name,
                           local.text);
     }
+    /* A truncated object ends without an error, and its last partial group was never compared. */
     if (status == SR_OK && download->offset < download->size) {
         return sr_manifest_check_object(download->manifest, download->offset, none, err);
     }
@@ -253,11 +289,15 @@ static int download_rest(struct download *download, struct sr_err *err)
 static int fetch_into(struct download *download, const char *part, const char *path,
                       struct sr_err *err)
 {
+    /* The file is truncated and overwritten, so a symbolic link under its name must not be
+     * followed. */
     download->fd = open(part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (download->fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", part);
     }
     SR_TRY_PREFIX(keep_groups(download, err), err, "%s", part);
+    /* If the file is complete, the target is not contacted. New data stays in the page cache (the
+     * argument true), because the restore reads it next. */
     if (download->offset < download->size) {
         sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
         SR_TRY(download_rest(download, err));
@@ -279,7 +319,8 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
     char part[PATH_MAX + 8];
     SR_TRY(sr_fetch_path(fetch, manifest, path, err));
     part_path(path, part);
-    /* Check a complete file again, just like a partial one. */
+    /* Check a complete file again, just like a partial one. It was never synced, so a crash may
+     * have kept its name and lost its data. */
     if (rename(path, part) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "rename %s", path);
     }
@@ -301,6 +342,7 @@ static uint64_t size_of(const char *path)
     return lstat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
 }
 
+/* Lets the caller fail before a long download, instead of when the disk is full. */
 int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
                    size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err)
 {
@@ -311,6 +353,8 @@ int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const
         char part[PATH_MAX + 8];
         SR_TRY(sr_fetch_path(fetch, manifests[i], path, err));
         part_path(path, part);
+        /* What an earlier attempt has downloaded needs no further space. It need not be verified
+         * for that, because a bad part is truncated before it is downloaded again. */
         uint64_t present = size_of(path) + size_of(part);
         needed += present < manifests[i]->body->size ? manifests[i]->body->size - present : 0;
     }

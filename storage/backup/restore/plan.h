@@ -1,21 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Plans a restore: lists a cluster's backups at a target, and chooses the archives that lead to the
- * requested state.
+ * Plans a restore: lists a cluster's backups at a target (a bucket or a directory), and chooses the
+ * archives that lead to the requested state. Each backup is an encrypted archive and a signed
+ * manifest, which describes it and has the digest of the previous manifest. A plan reads only
+ * manifests, so it needs no private key. Its bound is the revision or the time at which to stop, if
+ * any.
  *
  *   list ──► names ──► manifests, verified and chained ──► one full backup, then incremental ones
  *
- * The newest full backup within the bound is the best start, because every incremental backup that
- * follows an older one also follows the newer one. So all manifests of full backups are read. There
- * are many more incremental backups, and only those after the chosen full one are read.
+ * The newest full backup within the bound is the best start, because it needs the fewest
+ * incremental backups, and no gap before it matters. The manifests of all full backups are read,
+ * even beyond the bound, because the latest ones show which signing keys are retired. There are
+ * many more incremental backups, and only those after the chosen full one are read.
  *
- * All trusted manifests count, even those outside the chain of the newest one. Retention may have
- * dropped an archive without being able to delete it, and the target may have had another name.
- * Only the chosen archives have to be readable.
+ * A manifest is trusted if the cluster's signer has signed it, or if a trusted one lists its
+ * digest. A retired key is not enough, because a removed member still has it. All trusted manifests
+ * count, even those outside the chain of the newest one. Retention may have dropped an archive
+ * without being able to delete it, and the target may have had another name. Only the chosen
+ * archives have to be readable.
  *
- * If a manifest is rejected, or one is missing between two others, the plan fails, so that the
- * operator learns of the problem before restoring. With options.salvage such manifests are skipped
- * with a warning.
+ * If a manifest is rejected, or the chain of incremental backups is broken, the plan fails, so that
+ * the operator learns of the problem before restoring. With options.salvage such manifests are
+ * skipped with a warning.
  *
  * Blocks on the target. Use an object on one thread at a time.
  */
@@ -31,37 +37,54 @@
 #include "storage/backup/parallel.h"
 #include "storage/backup/takeover/announcement.h"
 
-/* The most clusters that a plan lists. There may be more under one prefix. */
+/* The most clusters that a plan lists. Each takeover adds one at the same target, so there may be
+ * more. The plan then keeps those with the lowest IDs, warns, and sets has_unrelated_cluster. Any
+ * other must be selected with options.cluster_id. */
 #define SR_PLAN_CLUSTERS_MAX 64
 #define SR_PLAN_WARNINGS_MAX 64
 
-/* An archive that is known to be corrupt. */
+/* An archive that is known to be corrupt. Only its download shows that, so the caller then plans
+ * again without it. */
 struct sr_plan_exclusion {
     enum sr_archive_kind kind;
     uint64_t sequence;
 };
 
-/* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. */
+/* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. Set at most one of
+ * revision and time_ms. Any writer of the target can store well-formed backups, and only signed_by
+ * or public_key rules those out. */
 struct sr_restore_options {
-    uint64_t cluster_id;                   /* which cluster; 0: the only one, or the current one */
+    uint64_t cluster_id; /* which cluster; 0: the only one, or the current one */
+    /* Chooses among several clusters. Their revisions cannot, because a promotion that was undone
+     * may have the highest ones. */
     const Strongroom__Generation *current; /* as the target announces it; NULL: unknown */
+    /* There are two forms because an operator has recorded a fingerprint, whereas a node has its
+     * cluster's key. */
     const char *signed_by;     /* fingerprint of the required signer; manifests of others are
                                 * skipped */
     const uint8_t *public_key; /* the same, as SR_SIGNING_BYTES */
-    const char *target;        /* the name of this target in the configuration of the cluster */
-    int64_t revision;          /* no later than this revision */
-    uint64_t time_ms;          /* no later than the state at this time */
-    int64_t revision_min;      /* this revision is known to be backed up; less is stale */
-    uint64_t sequence;         /* start with this full backup */
+    /* Manifests that name another target are skipped. A renamed target keeps the backups of its
+     * earlier name, which have their own sequence numbers. */
+    const char *target; /* the name of this target in the configuration of the cluster */
+    int64_t revision;   /* no later than this revision */
+    uint64_t time_ms;   /* no later than the state at this time */
+    /* The plan fails if the backups end before this revision. A target whose newest backups were
+     * deleted looks consistent, so only such outside knowledge detects that. */
+    int64_t revision_min;
+    /* A restore test must test one particular backup, which need not be the newest. */
+    uint64_t sequence; /* start with this full backup */
     /* With cluster_id and sequence: the range of incremental sequences in the catalog, so that
      * those long before the full backup are not listed. 0: list all. */
     uint64_t oldest_incremental;
     uint64_t last_incremental;
+    /* Skip corrupt manifests, and stop at a gap, with a warning instead of an error. */
     bool salvage;
     const struct sr_plan_exclusion *excluded; /* with salvage: treated as if they were not there */
     size_t excluded_count;
 };
 
+/* What the names show of one cluster. This lets the operator choose among clusters, and a takeover
+ * detect backups that arrive later. */
 struct sr_plan_cluster {
     uint64_t id;
     size_t full_backups; /* manifests, by their names */
@@ -83,17 +106,25 @@ struct sr_plan {
      * can have later writes and changes of access. Empty: there is none. */
     char skipped_successor[SR_FINGERPRINT_CHARS + 1];
     /* It was chosen as the current one, and another has full backups whose signers share no key
-     * rotation chain with its own. So only its announcement shows that it has replaced that one. */
+     * rotation chain with its own. So only its announcement shows that it has replaced that one. An
+     * announcement can be forged, so the command then requires the operator's signature or
+     * consent. */
     bool has_unrelated_cluster;
     struct sr_manifest **full; /* full backups, by revision */
     size_t full_count;
     struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
     size_t incremental_count;
-    int64_t newest_revision;              /* the last revision that the target has */
-    uint64_t newest_ms;                   /* when it was written; 0: unknown */
-    char newest_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
-    const struct sr_manifest *newest;     /* the backup with the latest state, whatever the bound */
-    struct sr_manifest *opened;           /* owned; read only to find that one; may be NULL */
+    int64_t newest_revision; /* the last revision that the target has */
+    uint64_t newest_ms;      /* when it was written; 0: unknown */
+    /* The name of the subject keys, which encrypt each person's records, in the manifest of that
+     * revision. It can be empty if that is a full backup, whose manifest is in @full anyway. Even a
+     * restore to an earlier point needs keys that are this new, because older ones could undo an
+     * erasure. */
+    char newest_keys[SR_TARGET_NAME_MAX];
+    /* The backup with the latest state, whatever the bound. The bound selects only the records, so
+     * a restore takes the policy from this one. */
+    const struct sr_manifest *newest;
+    struct sr_manifest *opened; /* owned; read only to find that one; may be NULL */
 
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
      * point into the lists above. */
@@ -108,9 +139,13 @@ struct sr_plan {
     char *warnings[SR_PLAN_WARNINGS_MAX];
     size_t warning_count;
     size_t warnings_dropped; /* beyond SR_PLAN_WARNINGS_MAX */
-    size_t rejected;         /* with salvage: manifests that were rejected */
-    size_t unreadable;       /* manifests that the target denies access to */
-    /* Of the newest of those of each kind, as their names show them; 0: there is none. */
+    /* A plan can succeed without some manifests. These counts let a verification report them as
+     * faults, and show a takeover that it may lack changes of access. */
+    size_t rejected;   /* with salvage: manifests that were rejected */
+    size_t unreadable; /* manifests whose read was denied, or failed with an I/O error */
+    /* The newest unreadable manifest of each kind, as its name shows it; 0: there is none. A
+     * manifest in cold storage fails only a plan that needs its revisions, so callers use these to
+     * detect that they may miss other changes. */
     uint64_t unreadable_full_sequence;
     int64_t unreadable_full_revision;
     int64_t unreadable_incremental_revision;
@@ -119,35 +154,44 @@ struct sr_plan {
 
 /* Makes a plan for @target. Always free @ret with sr_plan_free: after a failure its clusters and
  * warnings show what was found. SR_NOT_FOUND: there are no backups, or none reaches the bound.
- * SR_INVALID: there are several clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see
- * storage/backup/manifest.h. Any other status comes from the target. */
+ * SR_INVALID: there are several clusters, and the options select none. SR_CORRUPT: a manifest is
+ * invalid, or backups are missing before later ones. SR_REJECTED: a manifest is swapped, the
+ * signers are unrelated or not the required one, or the backups end before revision_min. SR_FORMAT:
+ * this build cannot read them. SR_LIMIT: there are too many manifests to list. Any other status
+ * comes from the target. */
 int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
                    struct sr_plan **ret, struct sr_err *err);
-/* The same with several connections to one target, which fetch manifests concurrently. */
+/* The same with several connections to one target, which fetch manifests concurrently. A plan can
+ * need thousands, so the target's latency would otherwise dominate. */
 int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
                             struct sr_plan **ret, struct sr_err *err);
 void sr_plan_free(struct sr_plan *plan); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_plan_free, struct sr_plan *);
 
-/* The full backup that the plan starts with. */
+/* The full backup that the plan starts with. NULL: the plan failed before it chose one. */
 const struct sr_manifest *sr_plan_base(const struct sr_plan *plan);
-/* The last step. */
+/* The last archive to restore, or likewise NULL. */
 const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
-/* Whether the plan stops inside its last archive. Then the state hash in that manifest is not
- * reached. */
+/* Whether the plan stops inside its last archive. The manifest has the state hash only for the
+ * archive's end, so the restore must then not compare its own with it. The plan must have a
+ * step. */
 bool sr_plan_stops_within(const struct sr_plan *plan);
-/* Whether the signer of one of its full backups is @key, or succeeds it. */
+/* Whether the signer of one of its full backups is @key, or succeeds it through key rotations. This
+ * shows that the backups come from a holder of @key. Incremental backups do not count, because a
+ * genuine one could follow a full backup that was forged with a retired key. */
 bool sr_plan_descends_from(const struct sr_plan *plan, const uint8_t key[SR_SIGNING_BYTES]);
 
-/* The commit time of the last revision of an archive, or else when the archive was made. */
+/* The commit time of the last revision of an archive, or else the end of the backup. All of its
+ * changes precede that, so it is safe to compare with a time bound. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest);
-/* Whether @key decrypts the archive, according to @manifest. */
+/* Whether @manifest lists @key among the recovery keys for which its archive is encrypted. */
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key);
-/* Check that @key decrypts all steps, according to their manifests. SR_KEY names the keys that
- * would. */
+/* Checks that @key decrypts all steps, according to their manifests, so that a wrong key fails
+ * before the download. SR_KEY names the keys that would. */
 int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,
                       struct sr_err *err);
-/* The same for the archive of @manifest. */
+/* The same for the archive of @manifest. A restore with several recovery keys checks each step
+ * separately, because the keys may have changed between backups. */
 int sr_plan_check_archive_key(const struct sr_manifest *manifest,
                               const struct sr_recovery_public *key, struct sr_err *err);
 

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fetches and opens the manifests of a plan. They are fetched in batches, on several threads, and
- * then validated in order:
+ * Fetches and opens the manifests of a restore's plan. A manifest is the small signed file that
+ * describes one backup. A plan can need thousands, so the target's latency dominates. They are
+ * therefore fetched in batches, on several threads, and then validated in order:
  *
  *   names ──► a batch, fetched concurrently ──► each, in order: rejected, skipped, or accepted
  *
  * A failed download stops the batch, but is reported only when validation reaches that manifest. If
  * an earlier one is rejected, that is reported instead. The result is therefore the same as if they
  * were fetched one by one.
+ *
+ * Each thread writes only the results of its own downloads. The planner is changed only by the
+ * calling thread, after the others have ended, so it needs no lock. Whether a signer is trusted is
+ * decided in plan_signer.c. With the option salvage, the caller accepts corruption, and an invalid
+ * manifest is skipped with a warning.
  */
 #include <stdatomic.h>
 
@@ -16,16 +22,18 @@
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/encryption/signed.h"
 
-/* For each target, so that the others stay busy while one waits. */
+/* Manifests in a batch for each connection, so that the others stay busy while one waits. A batch
+ * is limited because whatever it has beyond the last needed manifest is fetched in vain. */
 #define BATCH_PER_TARGET ((size_t)16)
 #define BATCH_MAX        ((size_t)256)
-/* An incremental manifest has some hundred bytes, a full one has 34 more for each 8 MiB. Once a
- * batch has more bytes than this, the remaining manifests are fetched one by one. */
+/* Bounds the memory of a batch. An incremental manifest has some hundred bytes, a full one has 34
+ * more for each 8 MiB. Once a batch has more bytes than this, the remaining manifests are fetched
+ * one by one. Downloads that have already started can exceed it by one manifest each. */
 #define BATCH_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-/* The result of one download. */
 struct fetched {
-    bool is_done; /* false: it was skipped, or the batch was full */
+    /* False: it is excluded, or the batch was full or had failed before it. */
+    bool is_done;
     int status;
     struct sr_err err;
     uint8_t *data;
@@ -40,19 +48,24 @@ struct batch {
     atomic_size_t bytes; /* of all manifests in the batch */
 };
 
-/* Whether @status concerns this object alone. A lifecycle rule may have moved it to cold storage,
- * or it is on a bad block. Without any permission to read, no full backup is found either. */
+/* Whether the @status of a download may concern this object alone. A lifecycle rule may have moved
+ * it to cold storage, or it is on a bad block. That must not fail a plan which does not need it. If
+ * all reads are denied, the plan still fails, because it finds no full backup. */
 static bool is_unreadable(int status)
 {
     return status == SR_REJECTED || status == SR_IO;
 }
 
-/* Whether @status concerns the content of the object, so that others may still be good. */
+/* Whether @status concerns the content of the object, so that others may still be good. This is for
+ * the status of opening a manifest, where SR_REJECTED means that it is not the expected one. From a
+ * download, the same status means that the target has denied the read. */
 static bool is_rejection(int status)
 {
     return status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT;
 }
 
+/* Whether the caller has found the archive of this manifest corrupt in an earlier attempt. The
+ * manifest itself is valid, so the plan would otherwise choose it again. */
 static bool is_excluded(const struct sr_restore_options *options,
                         const struct sr_object_parts *parts)
 {
@@ -83,7 +96,8 @@ static void fetch_manifest(struct sr_target *target, const struct sr_object_part
     fetched->is_done = true;
 }
 
-/* Whether the manifest is valid, but was made for another target. */
+/* Whether the manifest is valid, but was made for another target. SR_REJECTED also has other
+ * causes, such as a swapped name, so the manifest is opened again without that one requirement. */
 static bool is_foreign(struct sr_bytes file, const struct sr_manifest_expect *expect)
 {
     const struct sr_manifest_expect any = {.name = expect->name, .cluster_id = expect->cluster_id};
@@ -98,12 +112,16 @@ static int open_fetched(struct sr_planner *planner, const struct sr_object_parts
 {
     const struct sr_restore_options *options = planner->options;
     struct sr_bytes file = {fetched->data, fetched->size};
+    /* The plan selects backups by their names, which are not signed. So the manifest must agree
+     * with its name, or a writer of the target could pass off an old backup as a new one. */
     struct sr_manifest_expect expect = {
         .name = name, .cluster_id = parts->cluster_id, .target = options->target};
     int status = sr_manifest_open(file, &expect, ret, err);
     if (status != SR_REJECTED || !is_foreign(file, &expect)) {
         return status;
     }
+    /* A target that was renamed still has the backups of its earlier name. They are not corrupt,
+     * and there can be thousands, so only the first gets a warning. */
     planner->plan->foreign++;
     if (planner->foreign.status == SR_OK) {
         planner->foreign = *err;
@@ -112,18 +130,24 @@ static int open_fetched(struct sr_planner *planner, const struct sr_object_parts
     return SR_OK;
 }
 
+/* Remembers the newest unreadable manifests. Once the archives are chosen,
+ * sr_plan_explain_unreadable fails the plan if one of them would have led further. */
 static int skip_unreadable(struct sr_planner *planner, const struct sr_object_parts *parts,
                            const struct sr_err *cause)
 {
     if (planner->unreadable.status == SR_OK) {
         sr_plan_warn(planner->plan, "cannot be read: %s", cause->text);
     }
+    /* The highest revision is enough, because steps that reach it also reach the others. No name
+     * has revision 0, so the first cause is always stored. */
     if (parts->revision > planner->unreadable_revision) {
         planner->unreadable_revision = parts->revision;
         planner->unreadable = *cause;
     }
     struct sr_plan *plan = planner->plan;
     plan->unreadable++;
+    /* A backup that adds no revision does not fail the plan, but can have changes of access. These
+     * fields let a takeover detect that it may miss those. */
     if (parts->kind == SR_ARCHIVE_FULL && parts->sequence > plan->unreadable_full_sequence) {
         plan->unreadable_full_sequence = parts->sequence;
         plan->unreadable_full_revision = parts->revision;
@@ -142,16 +166,20 @@ static int validate_manifest(struct sr_planner *planner, const struct sr_object_
     struct sr_err local = {0};
     int status = fetched->status;
     name_of(parts, name);
-    if (status == SR_NOT_FOUND) { /* pruned meanwhile; the chain shows that it is missing */
+    /* Retention may have deleted it since the listing. It is treated as if it had not been listed,
+     * so later backups reveal the gap if the plan needs it. */
+    if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
     if (is_unreadable(status)) {
         return skip_unreadable(planner, parts, &fetched->err);
     }
+    /* No genuine manifest is that large, so this is corruption, which salvage may skip. */
     if (status == SR_LIMIT) {
         status = sr_err_set(&local, SR_CORRUPT, "manifest %s: edited: it exceeds the maximum size",
                             name);
     } else if (status != SR_OK) { /* a server error, not a fault of the manifest */
+        /* Even salvage fails here. Skipping a backup during an outage would lose its writes. */
         return sr_err_set(err, status, "%s", fetched->err.text);
     } else {
         status = open_fetched(planner, parts, name, fetched, ret, &local);
@@ -164,7 +192,8 @@ static int validate_manifest(struct sr_planner *planner, const struct sr_object_
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);
 }
 
-/* Open one manifest. @fetched may have it already, and is released. */
+/* Opens one manifest. @fetched may have it already. Its bytes are freed at once, so that the
+ * manifests which are fetched one by one do not add up beyond the batch's limit. */
 static int open_one(struct sr_planner *planner, const struct sr_object_parts *parts,
                     struct fetched *fetched, struct sr_manifest **ret, struct sr_err *err)
 {
@@ -174,6 +203,7 @@ static int open_one(struct sr_planner *planner, const struct sr_object_parts *pa
         sr_plan_warn(planner->plan, "skipped: the backup of %s is corrupt", name);
         return SR_OK;
     }
+    /* There was no batch, or it has stopped before this manifest. */
     if (!fetched->is_done) {
         fetch_manifest(planner->target, parts, fetched);
     }
@@ -203,19 +233,25 @@ static int fetch_ahead(void *arg, struct sr_target *target, size_t index, struct
     }
     fetch_manifest(target, &batch->list[index], fetched);
     atomic_fetch_add(&batch->bytes, fetched->size);
+    /* These failures concern one object, and validate_manifest may continue after them. Any other
+     * would probably recur for each remaining download. */
     return fetched->status == SR_OK || fetched->status == SR_NOT_FOUND ||
                    fetched->status == SR_LIMIT || is_unreadable(fetched->status)
                ? SR_OK
                : sr_err_set(err, fetched->status, "%s", fetched->err.text);
 }
 
+/* With one connection, fetching ahead would save no time. */
 static size_t batch_max(const struct sr_planner *planner)
 {
     size_t count = planner->targets.count * BATCH_PER_TARGET;
     return planner->targets.count == 1 ? 1 : count < BATCH_MAX ? count : BATCH_MAX;
 }
 
-/* Whether, by its name, this incremental backup is the last one that is needed. */
+/* Whether, by its name, this incremental backup is the last one that is needed. The batch ends
+ * there. That does not apply while later manifests are read for the digests that make it trusted
+ * (is_linking). A name has no time, so a time bound cannot end a batch early. Full backups are all
+ * needed, to determine the signer. */
 static bool may_be_last(const struct sr_planner *planner, const struct sr_object_parts *parts)
 {
     const struct sr_restore_options *options = planner->options;
@@ -259,6 +295,7 @@ static int open_batch(struct sr_planner *planner, const struct sr_object_parts *
     (void)sr_parallel_run(&parallel, count, NULL, NULL); /* visit_batch reports failures */
     int status = visit_batch(&batch, planner, visit, ret_done, err);
     for (size_t i = 0; i < count; i++) {
+        /* These are the downloads that the visit has not reached. The others are NULL by now. */
         sr_free(batch.fetched[i].data);
     }
     sr_free(batch.fetched);

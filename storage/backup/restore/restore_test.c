@@ -1,10 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs one restore test, step by step.
+ * Runs one restore test: restores a full backup and its incremental backups into a scratch
+ * directory, because only a restore shows that a backup is usable (decision 0022).
  *
  *   plan ──► space? ──► fetch ──► stage, read back, compare ──► a signed result
  *     └────────┴──────────┴─────────┴──► a failure caused by the backup: a failed result
  *                                        by the target or this machine: an error
+ *
+ * The distinction matters because a result is signed and stored as a statement about the backup. An
+ * outage or a full local disk must not mark a good backup as failed.
+ *
+ * The test usually shares its disk with a running node. So it checks the space first, writes its
+ * downloads back to the disk as they arrive, and deletes its files in steps. Writing or freeing
+ * gigabytes at once would stall the node's syncs.
  */
 #include "storage/backup/restore/restore_test.h"
 
@@ -25,9 +33,11 @@
 #include "storage/backup/restore/stage.h"
 #include "storage/encryption/aead.h"
 
-/* An archive and its restored state take at least this many times its size. */
+/* An estimate of the space for an archive and its restored state, as a multiple of its size. If it
+ * is too low, the test fails later with SR_NO_SPACE. */
 #define SPACE_FACTOR 3
-/* If an archive is pruned after the target was listed, plan again, at most this often. */
+/* The cluster prunes backups during the test. If it does so after the target was listed, the plan
+ * sees a gap that a new listing does not have. So it is made up to this many times. */
 #define PLANS_MAX 3
 #define PAUSE_MS  1000
 
@@ -48,7 +58,6 @@ struct test_run {
 
 /* ---- The work directory ---- */
 
-/* Checks that the disk has space for the archives of the plan and their state. */
 static int check_space(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
@@ -57,6 +66,8 @@ static int check_space(struct test_run *test_run, struct sr_err *err)
     uint64_t free_bytes = 0;
     SR_TRY(sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes,
                           &free_bytes, err));
+    /* Archives are compressed, so the factor can be too low. The size of the node's own state is
+     * then the better estimate. The reserve must stay free for the node. */
     uint64_t restored = (SPACE_FACTOR - 1) * needed_bytes;
     needed_bytes += restored > options->state_bytes ? restored : options->state_bytes;
     needed_bytes += options->disk_reserve_bytes;
@@ -69,6 +80,7 @@ static int check_space(struct test_run *test_run, struct sr_err *err)
     return SR_OK;
 }
 
+/* Nothing depends on accepting EEXIST, because make_workdir has just removed the whole tree. */
 static int make_dir(const char *path, struct sr_err *err)
 {
     return mkdir(path, S_IRWXU) == 0 || errno == EEXIST
@@ -77,7 +89,8 @@ static int make_dir(const char *path, struct sr_err *err)
 }
 
 /* Creates new keys to encrypt the restored state. They exist only in memory and under @work,
- * wrapped by a key that is wiped immediately. */
+ * wrapped by a key that is wiped immediately. So whatever a crash leaves of the scratch state
+ * cannot be decrypted. */
 static int make_keyring(struct test_run *test_run, struct sr_err *err)
 {
     uint8_t master_key[SR_KEY_BYTES];
@@ -85,6 +98,7 @@ static int make_keyring(struct test_run *test_run, struct sr_err *err)
     sr_random_bytes(master_key, sizeof(master_key));
     sr_random_bytes(&test_run->cluster_id, sizeof(test_run->cluster_id));
     sr_random_bytes(&test_run->member_id, sizeof(test_run->member_id));
+    /* An ID of 0 means "none". */
     test_run->cluster_id |= 1;
     test_run->member_id |= 1;
     SR_TRY(sr_keyring_create(test_run->keyring_path, master_key, test_run->cluster_id,
@@ -93,13 +107,14 @@ static int make_keyring(struct test_run *test_run, struct sr_err *err)
                            test_run->member_id, &test_run->keyring, err);
 }
 
-/* Make the directories and the keyring of @test_run. */
 static int make_workdir(struct test_run *test_run, struct sr_err *err)
 {
     const char *work = test_run->options->work;
     sr_path_join(test_run->fetched, work, "fetched");
     sr_path_join(test_run->state, work, SR_DIR_STATE);
     sr_path_join(test_run->keyring_path, work, SR_FILE_KEYRING);
+    /* An interrupted test may have left files, and a state can be built only in an empty
+     * directory. */
     SR_TRY(sr_tree_remove_slowly(work, test_run->options->stop, err));
     SR_TRY(make_dir(work, err));
     SR_TRY(make_dir(test_run->fetched, err));
@@ -155,6 +170,7 @@ static void start_test(struct test_run *test_run)
     (void)snprintf(result->tester, sizeof(result->tester), "%s", options->tester);
     result->body.tester = result->tester;
     result->body.reason = result->reason;
+    /* The caller has named the backup, so even its absence can be reported as a failed result. */
     if (options->sequence != 0) {
         name_archive(test_run, options->cluster_id, options->target_name, options->sequence,
                      options->archive_id, options->manifest_sha256);
@@ -163,6 +179,7 @@ static void start_test(struct test_run *test_run)
 
 /* ---- Plan ---- */
 
+/* The plan does not use salvage, which would skip the very corruption that the test must report. */
 static int plan_once(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
@@ -184,6 +201,8 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
     const struct sr_manifest *base = sr_plan_base(test_run->plan);
+    /* Otherwise another backup under the same name could pass in place of the one that the cluster
+     * has recorded. */
     if (options->sequence != 0 &&
         memcmp(base->sha256, options->manifest_sha256, SR_MANIFEST_HASH_BYTES) != 0) {
         return sr_err_set(err, SR_REJECTED,
@@ -191,6 +210,8 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
                           " is not the one that was uploaded",
                           options->sequence);
     }
+    /* A manifest with another length is rejected when it is parsed, so a target cannot cause this
+     * abort. */
     sr_check(base->body->archive_id.len == SR_ARCHIVE_ID_BYTES);
     memcpy(test_run->result->fingerprint, test_run->plan->fingerprint,
            sizeof(test_run->result->fingerprint));
@@ -199,6 +220,9 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
     return SR_OK;
 }
 
+/* With these statuses, the plan objects to the backups that it found, which can change while it
+ * reads them. They would become a failed result, so they are confirmed first. An outage gives no
+ * result, and the caller can repeat the test. */
 static bool may_be_transient(int status)
 {
     return status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_REJECTED;
@@ -271,6 +295,7 @@ static int restore(struct test_run *test_run, struct sr_err *err)
     const struct sr_manifest *last = sr_plan_last(test_run->plan);
     struct sr_stage_result stage_result = {0};
     SR_TRY(stage(test_run, &stage_result, err));
+    /* A restore accepts this, but a test that has compared nothing must not pass. */
     if (!stage_result.state_hash_is_verified) {
         return sr_err_set(err, SR_CORRUPT, "the manifest of %s has no state hash to compare with",
                           last->body->object);
@@ -278,6 +303,7 @@ static int restore(struct test_run *test_run, struct sr_err *err)
     result->body.revision = stage_result.staged.revision;
     result->body.incremental_sequence =
         last->body->kind == SR_ARCHIVE_INCREMENTAL ? last->body->sequence : 0;
+    /* The result is stored unencrypted, so it gets the keyed hash that the manifest shows too. */
     set_bytes(&result->body.state_hash, result->state_hash, stage_result.keyed_state,
               sizeof(stage_result.keyed_state));
     result->versions = stage_result.staged.versions;
@@ -290,15 +316,20 @@ static int restore(struct test_run *test_run, struct sr_err *err)
 static bool is_backup_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
     struct sr_err other = {0};
-    /* During a download, the last two are the target's, even if it has recovered since. */
+    /* During a download, SR_REJECTED and SR_FORMAT come from the target. The probe below would miss
+     * that if the target has recovered since. */
     bool is_fault = status == SR_CORRUPT || status == SR_NOT_FOUND ||
                     (!test_run->is_fetching && (status == SR_REJECTED || status == SR_FORMAT));
-    /* The cluster's own secret must decrypt its backups; a recovery key may be foreign. */
+    /* The cluster's own secret must decrypt its backups; an operator may just have passed the wrong
+     * recovery key. */
     is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
+    /* A result must name its backup, and a canceled test shows nothing about it. */
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
         return false;
     }
-    /* A target that is missing or denies access gives the same statuses, so probe it. */
+    /* A target that is missing or denies access gives the same statuses, so probe it. The subject
+     * keys, without which erasable records cannot be decrypted, may be at a second location. The
+     * probes do not write, because a test needs only read access. */
     struct sr_target *key_target = test_run->options->subjects.target;
     if (sr_target_probe(test_run->options->target, false, &other) != SR_OK ||
         (key_target != NULL && sr_target_probe(key_target, false, &other) != SR_OK)) {
@@ -308,7 +339,8 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     return true;
 }
 
-/* Sets the reason to @text, truncated at a character boundary and without control characters. */
+/* Sets the reason to @text, truncated at a character boundary and without control characters. An
+ * error can quote the target, and a result with such a text would be rejected as malformed. */
 static void set_reason(struct sr_restore_test_result *result, const char *text)
 {
     size_t size = strnlen(text, SR_MANIFEST_TEXT_CHARS_MAX + 1);
@@ -328,6 +360,7 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
 {
     struct sr_restore_test_result *result = test_run->result;
     if (status != SR_OK && !is_backup_fault(test_run, status, err)) {
+        /* is_backup_fault may have replaced the error by that of its probe. */
         return err->status == SR_OK ? status : err->status;
     }
     result->body.success = status == SR_OK;
@@ -336,7 +369,8 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
     }
     uint64_t now_ms = sr_clock_wall_ms();
     result->body.bytes = test_run->fetch.fetched_bytes;
-    /* If the clock moved backward, the duration is unknown. */
+    /* The clock may have moved backward, and a result that finishes before it starts is rejected as
+     * malformed. */
     result->body.finished_ms = now_ms > result->body.started_ms ? now_ms : result->body.started_ms;
     return sr_test_result_sign(&result->body, test_run->options->signing_seed, &result->file, err);
 }
@@ -366,6 +400,7 @@ int sr_restore_test(const struct sr_restore_test_options *options,
     int status = finish_test(&test_run, run_test(&test_run, err), err);
     sr_plan_free(test_run.plan);
     sr_keyring_close(test_run.keyring);
+    /* A failed cleanup shows nothing about the backup, so it does not replace the result. */
     (void)sr_tree_remove_slowly(options->work, options->stop, &ignored);
     if (status == SR_OK) {
         *ret = test_run.result;
@@ -386,6 +421,7 @@ void sr_restore_test_result_close(struct sr_restore_test_result *result)
 int sr_restore_test_result_put(const struct sr_restore_test_result *result,
                                struct sr_target *target, struct sr_err *err)
 {
+    /* A backup can be tested again, and has only one name for its result. */
     struct sr_target_put_options options = {.replace = true};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_test_result_name(result->body.cluster_id, result->body.sequence, name);

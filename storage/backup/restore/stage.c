@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Restores the archives of a plan in order. The header and totals of each are compared with its
- * signed manifest, and the final state with the last manifest.
+ * Restores the downloaded archives of a plan into a directory. staging.c builds the state. This
+ * file ties it to the signed manifests, because an archive alone proves nothing: any writer of the
+ * target can encrypt one for the public recovery keys.
+ *
+ * 1. Fetch the subject keys. They encrypt each person's records, and are stored outside the
+ *    archives, so that an erasure can destroy them.
+ * 2. Stage each archive in order, and compare its header and its totals with its manifest.
+ * 3. Finish the state, and compare its revision and its state hash with the last manifest.
+ *
+ * The plan may have a bound: a revision or a time at which the restore stops, possibly within an
+ * archive.
  */
 #include "storage/backup/restore/stage.h"
 
@@ -27,6 +36,8 @@ struct staging {
 
 /* ---- One archive ---- */
 
+/* Supplies the archive reader with bytes. It is called throughout a long archive, so it is also
+ * where a cancellation is noticed. The thread that reads ahead may call it. */
 static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
 {
     struct staging *staging = arg;
@@ -50,7 +61,9 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
 }
 
 /* The reader returns the header before it is authenticated. The manifest is signed, so compare the
- * two before any content of the archive is read. */
+ * two before any content of the archive is read. The totals and the content hash are known only at
+ * its end. Staging the content before that is safe, because the caller discards the directory after
+ * any error. */
 static int put_archive(struct staging *staging, const struct sr_manifest *manifest,
                        struct sr_err *err)
 {
@@ -63,10 +76,13 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
     return sr_manifest_check_info(manifest, &staging->info, err);
 }
 
-/* A plan that skips a corrupt full backup can span a change of the recovery keys. */
+/* Chooses the recovery key for each archive, because a plan that skips a corrupt full backup can
+ * span a change of the recovery keys. If none fits, the reader reports that. */
 static struct sr_archive_keyring keyring_for(const struct sr_stage *stage,
                                              const struct sr_manifest *manifest)
 {
+    /* A node's restore test decrypts with the cluster's secret, and has no recovery key to
+     * replace. */
     struct sr_archive_keyring keyring = *stage->keys;
     for (size_t i = 0; i < stage->other_keys.count && keyring.recovery_private != NULL &&
                        !sr_plan_can_decrypt(manifest, &keyring.recovery_private->public_half);
@@ -84,6 +100,7 @@ static int put_step(struct staging *staging, struct sr_err *err)
     staging->keyring = keyring_for(staging->stage, manifest);
     staging->keys = sr_archive_keys_of(&staging->keyring);
     staging->bytes = 0;
+    /* A download creates a regular file, so a symbolic link under its name is not the archive. */
     staging->fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (staging->fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", path);
@@ -97,13 +114,18 @@ static int put_step(struct staging *staging, struct sr_err *err)
 
 /* ---- Verifying the result ---- */
 
-/* At the end of an entire archive, the revision and state hash must match its manifest. */
+/* At the end of an entire archive, the revision and state hash must match its manifest. Staging
+ * takes that hash from the archive, because it also covers operations that leave no version. So a
+ * match shows that staging has reached that archive's end. The versions themselves are checked by
+ * the read-back in sr_staged_finish. */
 static int compare_hash(const struct staging *staging, struct sr_stage_result *result,
                         struct sr_err *err)
 {
     const struct sr_plan *plan = staging->stage->plan;
     const Strongroom__Manifest *body = sr_plan_last(plan)->body;
     const struct sr_staged_result *staged = &result->staged;
+    /* A manifest describes only the end of its archive, so just a requested revision can be
+     * checked. */
     if (sr_plan_stops_within(plan)) {
         return plan->until_revision == 0 || staged->revision == plan->until_revision
                    ? SR_OK
@@ -116,9 +138,14 @@ static int compare_hash(const struct staging *staging, struct sr_stage_result *r
                           " was reached, but the manifest of %s records %" PRId64,
                           staged->revision, body->object, body->until_revision);
     }
+    /* An incremental backup that ended before the store's last revision has no hash. That is no
+     * corruption, so the result is only marked as not verified. The same holds if staging had to
+     * compute the hash itself, which then need not be the original cluster's. */
     if (body->state_hash.len != sizeof(staged->state_hash) || !staged->state_hash_is_original) {
         return SR_OK;
     }
+    /* The manifest is not encrypted, and has only a keyed form of the hash. So the comparison is
+     * with the archive's own hash, which put_archive has checked against that form. */
     if (memcmp(staged->state_hash, staging->info.state_hash, sizeof(staged->state_hash)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "the state hash does not match the manifest of %s",
                           body->object);
@@ -133,6 +160,7 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
 {
     const struct sr_plan *plan = staging->stage->plan;
     for (; staging->number < plan->step_count; staging->number++) {
+        /* The full backup is always needed. Archives after the bound would add no record. */
         if (staging->number > 0 && sr_staged_is_complete(staging->staged)) {
             break;
         }
@@ -142,6 +170,10 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
     return compare_hash(staging, result, err);
 }
 
+/* Returns the Raft log index of the last archive that had started by the time bound, or 0 if there
+ * is no time bound. The full backup is the minimum, because it is always restored as a whole.
+ * Changes that add no revision have no commit time, so only the start of their backup shows that
+ * they precede the bound. */
 static uint64_t until_index(const struct sr_plan *plan)
 {
     size_t last = plan->step_count - 1;
@@ -161,6 +193,8 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     stage->staged.until_ms = stage->plan->until_ms;
     stage->staged.until_index = until_index(stage->plan);
     stage->staged.stopping = stage->stopping;
+    /* Staging borrows the decrypted keys, and uses them only at its end. Fetching them first makes
+     * missing keys fail the restore before the archives are staged. */
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     struct sr_subject_source source = stage->subjects;
     source.fetched = &result.keys_head;
@@ -169,16 +203,25 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
         sr_subject_keys_for(stage->plan, &source, stage->fetch->target, *stage->keys, &keys, err));
     struct sr_keys_point point = {result.keys_head.cluster_id, result.keys_head.index};
     struct sr_keys_point none = {0};
+    /* The keys also show who is erased, or hidden until an erasure. If there are doubts about them,
+     * staging prefers the control rows, in which the backups record the same facts. Keys of another
+     * cluster may be behind too, because that cluster may have missed the last changes of this one.
+     * Distrusted keys may have been written by a compromised member. */
     struct sr_keys_doubts doubts = {
         .are_incomplete = result.keys_corruption.lacks_pages || result.keys_corruption.is_total,
         .may_be_behind =
             result.keys_corruption.is_stale || point.cluster_id != stage->plan->cluster_id,
         .are_distrusted = sr_subject_source_distrusts(&source, point.cluster_id)};
-    /* The erasures up to that point are not repeated, but doubtful keys may not show them. */
+    /* Staging assumes that the keys show all erasures up to this log entry, and does not repeat
+     * those. Incomplete or distrusted keys may not show them, so they get no such point. */
     stage->staged.keys_point = doubts.are_incomplete || doubts.are_distrusted ? none : point;
+    /* Older keys still decrypt the subjects that were erased since, so those erasures are
+     * repeated. */
     stage->staged.stale_keys = result.keys_corruption.is_stale ? point : none;
     stage->staged.keys_doubts = doubts;
     stage->staged.subject_keys = sr_buf_bytes(&keys);
+    /* A caller that accepts incomplete keys must also let staging delete the records that they do
+     * not decrypt. Those would otherwise fail the restore. */
     stage->staged.drops_keyless = stage->subjects.drops_keyless;
     SR_TRY(sr_staged_open(&stage->staged, &staging.staged, err));
     int status = stage_archives(&staging, &result, err);

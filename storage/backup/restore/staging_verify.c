@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads a staged state back from disk, and compares a sum over all versions with the one that was
- * made when they were put. Then it reads the rest of the state as a snapshot would.
+ * Verifies the state that a restore has built, by reading it back from disk. The digests of the
+ * archives cover only the input, and the state hash is copied or computed from that input. Neither
+ * would show a version that was lost or changed on its way into the database.
+ *
+ * One sum covers all versions as they were put, and a second one as they are read back. Both are
+ * over the packed form that archives use, in the order of revisions, so the sizes of chunks do not
+ * matter. Then the rest of the state is read as a snapshot would read it.
  *
  * Both sums are GMACs (NIST SP 800-38D) under one random key, which takes a fifth of the time of
  * SHA-256. Neither the key nor a sum leaves this file, so no input can be chosen to collide.
@@ -15,11 +20,15 @@
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lmdb/event_reader.h"
 
-/* How many events to read per view. */
+/* How many versions to read in one view. A cancellation is noticed between two views. The views
+ * show the same state, because nothing writes to the store meanwhile. So the exact number does not
+ * matter. */
 #define BATCH_EVENTS 20000
 
 void sr_staged_sums_begin(struct sr_staged *staged)
 {
+    /* The sums are comparable only with the same key and nonce. The reuse is harmless, because
+     * nothing is encrypted, and no tag is disclosed. */
     static const uint8_t nonce[12];
     EVP_CIPHER_CTX **sums[] = {&staged->sum, &staged->readback_sum};
     uint8_t key[SR_KEY_BYTES];
@@ -37,7 +46,10 @@ static int sum_add(EVP_CIPHER_CTX *sum, const void *data, size_t size, struct sr
 {
     int taken = 0;
 
+    /* OpenSSL takes an int. The data is at most one chunk of an archive, and larger chunks than
+     * SR_SNAPSHOT_CHUNK_BYTES_MAX have been rejected. */
     sr_check(size <= INT_MAX);
+    /* Without an output buffer, GCM only authenticates the data, which makes it a GMAC. */
     return EVP_EncryptUpdate(sum, NULL, &taken, data, (int)size) == 1
                ? SR_OK
                : sr_err_set(err, SR_CRYPTO, "GMAC failed");
@@ -75,12 +87,15 @@ static int add_event(struct readback *readback, const struct sr_event *event,
     sr_buf_clear(&readback->packed);
     sr_snapshot_version_pack(&version, &readback->packed);
     readback->revision = event->version.mod_revision;
+    /* A revision can have several versions, so the next read may continue within this one. */
     readback->sub = event->version.sub + 1;
     readback->versions++;
     return sum_add(readback->sum, readback->packed.data, readback->packed.size, err);
 }
 
-/* Read some more versions. SR_NOT_FOUND: there are none. */
+/* Adds the next versions to the sum. SR_NOT_FOUND: it has added the last one. It removes only the
+ * store's encryption. A value that has a subject's key stays encrypted with it, as in the archive,
+ * so this needs no subject keys. */
 static int read_batch(struct readback *readback, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
@@ -96,6 +111,8 @@ static int read_batch(struct readback *readback, struct sr_err *err)
     return SR_OK;
 }
 
+/* This finalizes both sums, so a verification cannot be repeated. The comparison need not take
+ * constant time, because the key is used for no other attempt. */
 static int compare_sums(struct sr_staged *staged, const struct readback *readback,
                         struct sr_err *err)
 {
@@ -119,8 +136,9 @@ static int check_stop(const struct sr_staged *staged, struct sr_err *err)
                                                      : SR_OK;
 }
 
-/* Reads what precedes the versions in a snapshot: system records, leases, request IDs, and the
- * audit log. */
+/* Reads what precedes the versions in a snapshot: system records, leases, control rows, request
+ * IDs, and the audit log. There is no sum to compare them with, but reading decrypts and
+ * authenticates them. It stops at the versions, which have been read already. */
 static int read_other_tables(struct sr_staged *staged, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_snapshot_reader_close) struct sr_snapshot_reader *reader = NULL;
@@ -135,9 +153,13 @@ static int read_other_tables(struct sr_staged *staged, struct sr_err *err)
 
 static void readback_close(struct readback *readback)
 {
+    /* It has held decrypted records. */
     sr_buf_wipe(&readback->packed);
 }
 
+/* sr_snapshot_writer_verify calls this after it has synced and reopened the store, so no version
+ * comes from a memtable. That function also checks the index by key, which the sums do not
+ * cover. */
 int sr_staged_verify(void *arg, struct sr_err *err)
 {
     struct sr_staged *staged = arg;
@@ -149,6 +171,7 @@ int sr_staged_verify(void *arg, struct sr_err *err)
         SR_TRY(check_stop(staged, err));
         status = read_batch(&readback, err);
     }
+    /* This is the regular end of the versions. If it came too early, the sums differ. */
     if (status == SR_NOT_FOUND) {
         status = compare_sums(staged, &readback, err);
     }

@@ -1,8 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the subject keys at a target. Each manifest names the object that was current when it was
- * signed. An object of an earlier epoch than any of them is rejected, because it could undo an
- * erasure.
+ * Finds the subject keys for a restore. A subject is a person whose records are encrypted with
+ * their own key. An erasure destroys that key, so the keys are stored apart from the immutable
+ * backups, and are replaced over time. They consist of a signed head, and the pages that it lists
+ * by their digests. Each erasure starts a new epoch.
+ *
+ * Each backup's manifest names the head that was current when it was signed. A head of an earlier
+ * epoch than any of those could undo an erasure, so it is used only as a last resort. At each
+ * location, the search tries:
+ *
+ * 1. the keys of a cluster that was promoted from this one, which also show later erasures;
+ * 2. the cluster's own keys;
+ * 3. those of the current cluster, which deletes the old keys once it has inherited the backups.
+ *
+ * If the keys are missing or corrupt at every location, the caller may allow incomplete or older
+ * ones. No other error leads there, because an outage must not cost records or revive a person.
  */
 #include "storage/backup/restore/subject_keys_fetch.h"
 
@@ -12,8 +24,9 @@
 #include "proto/lineage.h"
 #include "storage/backup/key_page.h"
 
-/* A cluster that runs may replace objects after they were listed. A further attempt downloads only
- * the pages that have changed, and counts only if it gets none. */
+/* A running cluster may replace objects after they were listed, so the search lists them again. A
+ * further attempt downloads only the pages that have changed. It counts toward LISTINGS_MAX only if
+ * it gets none, and ATTEMPTS_MAX ends the search even if the pages keep changing. */
 #define LISTINGS_MAX 4
 #define ATTEMPTS_MAX 256
 
@@ -70,20 +83,24 @@ static int get_keys(struct downloads *downloads, struct sr_target *target,
     bool is_complete = true;
     for (uint32_t i = 0; i < pages.count; i++) {
         int got = get_page(downloads, target, name, i + 1, &pages.list[i], err);
-        SR_TRY(got == SR_NOT_FOUND ? SR_OK : got); /* the next head may share the others */
+        /* Continue after a missing page, because the next head probably shares the others. */
+        SR_TRY(got == SR_NOT_FOUND ? SR_OK : got);
         is_complete = is_complete && got == SR_OK;
         size += downloads->list[i].file.size;
     }
     if (!is_complete) {
         return sr_err_set(err, SR_NOT_FOUND, "a page of %s is missing", name->text);
     }
+    /* A caller without a private key can still verify the signature and the digests. */
     if (keyring == NULL) {
         return SR_OK;
     }
-    sr_buf_reserve(&all, size); /* a buffer that grows leaves copies behind */
+    /* A buffer that grows would leave copies of the keys in freed memory. */
+    sr_buf_reserve(&all, size);
     sr_buf_append(&all, head.data, head.size);
     for (uint32_t i = 0; i < pages.count; i++) {
         struct sr_buf *file = &downloads->list[i].file;
+        /* An empty file is a lost page that the caller has accepted. */
         if (file->size > 0) {
             SR_TRY(sr_key_page_decrypt(&pages.list[i], sr_buf_bytes(file), &all, err));
         }
@@ -94,6 +111,8 @@ static int get_keys(struct downloads *downloads, struct sr_target *target,
     return SR_OK;
 }
 
+/* Only the epoch is required, because the named head itself may have been replaced. Any head of
+ * that epoch has the epoch key, from which the keys of newer subjects are derived. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named)
 {
     struct sr_subject_keys_name name;
@@ -102,6 +121,7 @@ void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *na
     }
 }
 
+/* Gets the newest usable head of the cluster that @needed names, with its pages. */
 static int fetch_newest(const struct sr_subject_source *source, struct sr_target *target,
                         const struct sr_subject_keys_name *needed, const char *fingerprint,
                         struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
@@ -120,17 +140,25 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
         }
         status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
                             sr_target_title(target), needed->text);
+        /* Epochs start at 1, so that minimum accepts every head. */
         uint32_t min_epoch = source->may_be_stale ? 1 : needed->point.epoch;
+        /* Newer heads sort later. One that is missing, corrupt, or wrongly signed must not hide a
+         * good one before it. An error other than those and SR_KEY ends the search. */
         for (size_t i = list.count;
              i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_KEY); i--) {
             const struct sr_subject_keys_name *name = &list.names[i - 1];
             struct sr_err cause = {0};
+            /* The listing also has the keys of the clusters before and after this one. Their epochs
+             * advance independently after a takeover, so a higher one need not show this cluster's
+             * erasures. */
             if (name->page != SR_SUBJECT_HEAD || name->point.epoch < min_epoch ||
                 name->cluster_id != needed->cluster_id) {
                 continue;
             }
             int got = get_keys(&downloads, target, name, fingerprint, has_key ? &keyring : NULL,
                                ret, &cause);
+            /* The head can be newer than the backups, and so be encrypted for a later recovery
+             * key. */
             for (size_t k = 0; got == SR_KEY && k < source->keys.count; k++) {
                 struct sr_archive_keyring other = {.recovery_private = source->keys.list[k]};
                 got = get_keys(&downloads, target, name, fingerprint, &other, ret, &cause);
@@ -141,6 +169,8 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
             if (got == SR_OK && source->fetched != NULL) {
                 *source->fetched = *name;
             }
+            /* SR_KEY outranks later failures, so that keys which only need another recovery key are
+             * not reported as lost. */
             if (got == SR_OK || status != SR_KEY) {
                 status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
             }
@@ -153,6 +183,8 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
     return SR_OK;
 }
 
+/* Falls back to the current cluster's keys only if the cluster's own are missing, as they are once
+ * the current cluster has deleted them. Corruption is no sign of that, and is returned. */
 static int fetch_own_or_inherited(const struct sr_subject_source *source, struct sr_target *target,
                                   const struct sr_subject_keys_name *needed,
                                   const char *fingerprint, struct sr_archive_keyring keyring,
@@ -163,7 +195,8 @@ static int fetch_own_or_inherited(const struct sr_subject_source *source, struct
         source->current_id == needed->cluster_id) {
         return status;
     }
-    /* The signer of a promoted cluster succeeds @fingerprint. That of a restored one does not. */
+    /* The signer of a promoted cluster succeeds @fingerprint. That of a restored one does not. A
+     * wrong signer gives SR_CORRUPT, so both are tried. */
     struct sr_subject_keys_name inherited = *needed;
     struct sr_err cause = {0};
     inherited.cluster_id = source->current_id;
@@ -172,6 +205,7 @@ static int fetch_own_or_inherited(const struct sr_subject_source *source, struct
         status =
             fetch_newest(source, target, &inherited, source->current_signer, keyring, ret, &cause);
     }
+    /* @err keeps the first error, which names the keys that the backups need. */
     if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
         return SR_NOT_FOUND;
     }
@@ -189,11 +223,15 @@ static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_
 {
     const Strongroom__Promotion *promotion =
         sr_lineage_successor(source->lineage, needed.cluster_id);
+    /* The successor may lack the subjects that were first written after the promotion's
+     * revision. */
     if (promotion == NULL || plan->revision > promotion->committed_revision) {
         return SR_NOT_FOUND;
     }
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     SR_TRY(sr_subject_keys_list(target, needed.lineage, &list, err));
+    /* Keys that the old cluster stored after that point may show an erasure that the successor
+     * lacks. */
     for (size_t i = 0; i < list.count; i++) {
         if (list.names[i].cluster_id == needed.cluster_id &&
             list.names[i].index > promotion->committed_index) {
@@ -235,7 +273,8 @@ static int search_location(const struct search *search, struct sr_target *locati
 }
 
 /* Reads @peer, and keeps the newer keys in @ret and @head. @status is the result so far. The
- * operator has named the peer, so an error there counts even if other keys were found. */
+ * operator has named the peer, and it may have later erasures, so an outage there counts even if
+ * other keys were found. Missing or corrupt keys there do not. */
 static int search_peer(struct search search, struct sr_target *peer, int status,
                        struct sr_subject_keys_name *head, struct sr_buf *ret, struct sr_err *err)
 {
@@ -247,6 +286,7 @@ static int search_peer(struct search search, struct sr_target *peer, int status,
     if (got != SR_OK) {
         return is_lost(got) ? status : sr_err_set(err, got, "%s", cause.text);
     }
+    /* Log indexes are comparable only within one cluster. */
     if (status != SR_OK || (found.cluster_id == head->cluster_id && found.index > head->index)) {
         sr_buf_wipe(ret);
         *ret = SR_TAKE(keys);
@@ -261,18 +301,23 @@ static int search_locations(const struct search *given, struct sr_buf *ret, stru
     struct sr_subject_keys_name unused = {0};
     struct search search = *given;
     struct sr_subject_source *source = &search.source;
+    /* search_peer compares heads, so the name is needed even if the caller does not request it. */
     source->fetched = source->fetched != NULL ? source->fetched : &unused;
     int status =
         search_location(&search, source->target != NULL ? source->target : search.target, ret, err);
     for (size_t i = 0; (status == SR_OK || is_lost(status)) && i < source->peers.count; i++) {
         status = search_peer(search, source->peers.list[i], status, source->fetched, ret, err);
     }
+    /* The fallbacks come from the configuration and the policies, and not from the operator. They
+     * are read only after a failure, so one that was lost with its region does not fail a
+     * restore. */
     for (size_t i = 0; status != SR_OK && i < source->fallbacks.count; i++) {
         struct sr_err cause = {0};
         int got = search_location(&search, source->fallbacks.list[i], ret, &cause);
         if (got == SR_OK) {
             return SR_OK;
         }
+        /* This location may still have the keys, so they must not be reported as lost. */
         if (is_lost(status) && !is_lost(got)) {
             status = sr_err_set(err, got, "%s", cause.text);
         }
@@ -303,6 +348,8 @@ static int search_incomplete(struct search search, const struct sr_subject_sourc
     static const struct {
         bool is_stale, lacks_pages;
     } steps[] = {{false, true}, {true, false}, {true, true}};
+    /* This ends the preference for a promoted successor, whose incomplete or older keys would
+     * otherwise be taken before the cluster's own are tried. */
     search.plan = NULL;
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         if ((steps[i].is_stale && !allowed->may_be_stale) ||
@@ -318,6 +365,9 @@ static int search_incomplete(struct search search, const struct sr_subject_sourc
             return status;
         }
     }
+    /* With drops_keyless, the restore continues without keys, and deletes the records that need
+     * them. Otherwise the first error is returned, which explains why the complete keys were
+     * unusable. */
     corruption->is_total = true;
     return allowed->drops_keyless
                ? SR_OK
@@ -329,6 +379,8 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
                         struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_name needed = {0};
+    /* All manifests count, even those after the restored point, because erasures never roll
+     * back. */
     sr_subject_keys_require(&needed, plan->newest_keys);
     for (size_t i = 0; i < plan->full_count; i++) {
         sr_subject_keys_require(&needed, plan->full[i]->body->subject_keys);
@@ -336,6 +388,7 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     for (size_t i = 0; i < plan->incremental_count; i++) {
         sr_subject_keys_require(&needed, plan->incrementals[i]->body->subject_keys);
     }
+    /* No manifest names any keys, so the cluster had no subjects. */
     if (needed.point.epoch == 0) {
         return SR_OK;
     }
@@ -359,6 +412,8 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     return SR_OK;
 }
 
+/* The search ignores this list, because such keys still decrypt the records. But a compromised
+ * member may have forged what they show about erasures, so the caller checks it afterward. */
 bool sr_subject_source_distrusts(const struct sr_subject_source *source, uint64_t cluster_id)
 {
     bool is_listed = false;

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Selects and downloads the subject keys that a restore needs. The functions block.
+ * Selects and downloads the subject keys that a restore needs.
+ *
+ * A subject is a person whose records are encrypted with their own key. An erasure destroys that
+ * key, so the keys are stored apart from the immutable backups, as a signed head and its pages.
+ * They also show who is erased, or hidden while an erasure is pending. Each backup's manifest names
+ * the head of its time. Each destruction of keys starts a new epoch. A restore needs a head of at
+ * least the latest epoch that a manifest names, because an earlier one could revive an erased
+ * person.
+ *
+ * The functions that fetch block. Their output has decrypted keys, so the caller wipes it.
  */
 #ifndef SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_FETCH_H
 #define SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_FETCH_H
@@ -14,7 +23,8 @@ struct sr_recovery_keys {
     size_t count;
 };
 
-/* What the keys of a restore lack. Zero if they are complete, or if none are needed. */
+/* What the keys of a restore lack. Zero if they are complete, or if none are needed. The command
+ * lists each defect as a loss, which the operator must accept. */
 struct sr_subject_keys_corruption {
     bool is_stale;       /* they may be older than a manifest requires */
     bool lacks_pages;    /* some of their pages may be missing */
@@ -22,41 +32,65 @@ struct sr_subject_keys_corruption {
     struct sr_err cause; /* why the complete keys could not be used */
 };
 
-/* Where the keys come from. NULL: as for the backups. All is borrowed. */
+/* Where the keys come from. All is borrowed. */
 struct sr_subject_source {
+    /* NULL: the target of the backups. The keys can have their own location, because they must be
+     * deletable even if the backups are locked. */
     struct sr_target *target;
-    struct sr_targets peers;      /* further locations, whose keys are used if they are newer */
-    struct sr_targets fallbacks;  /* further locations, which are read only if the keys are lost */
-    struct sr_recovery_keys keys; /* tried if that of the backups does not decrypt them */
-    /* The current cluster, whose keys replace those of the clusters that it has inherited; 0: it is
-     * unknown. */
+    /* Further locations that the operator has named. Their keys are used if they are newer ones of
+     * the same cluster, or if none were found before. An outage there counts as a failure even if
+     * other keys were found. */
+    struct sr_targets peers;
+    /* The locations that a takeover has found in the configuration and the policies. They are read
+     * only after a failure at those above, so that keys do not count as lost while a copy
+     * remains. */
+    struct sr_targets fallbacks;
+    /* Tried if the key of the backups does not decrypt the head, which can be newer than they
+     * are. */
+    struct sr_recovery_keys keys;
+    /* The cluster that has taken over last; 0: it is unknown. It deletes the keys of a cluster
+     * whose backups it has inherited, so those backups then need its own keys. */
     uint64_t current_id;
-    const Strongroom__Lineage *lineage; /* of that cluster; or NULL */
+    /* The takeovers that led to that cluster, or NULL. If it was promoted from the restored one,
+     * its keys are preferred, because they show later erasures. That does not apply if the
+     * promotion may have lost subjects or erasures that the restore needs. */
+    const Strongroom__Lineage *lineage;
     /* The fingerprint of the first signing key of the last restore or recovery in that lineage;
-     * NULL: there was none. */
+     * NULL: there was none. That key does not succeed the signer of the backups, so its heads would
+     * otherwise be rejected. */
     const char *current_signer;
     const uint64_t *distrusted; /* clusters whose keys may be wrong about who is hidden */
     size_t distrusted_count;
-    bool may_be_stale;                    /* older keys are better than none */
-    bool drops_keyless;                   /* skip records whose keys are lost */
+    bool may_be_stale; /* older keys are better than none */
+    /* Accept keys that lack pages, or no keys at all. The restore then deletes the records that it
+     * cannot decrypt. */
+    bool drops_keyless;
+    /* The name has the cluster and the log index of the keys, from which a restore determines the
+     * erasures that they may lack. */
     struct sr_subject_keys_name *fetched; /* receives the name of the head that is used; optional */
     struct sr_subject_keys_corruption *corruption; /* set by sr_subject_keys_for; optional */
 };
 
-/* Whether @source lists the cluster @cluster_id as distrusted. */
+/* Whether @source lists the cluster @cluster_id as distrusted. The fetch ignores that list, so the
+ * caller must call this before it relies on what the keys show about erasures. */
 bool sr_subject_source_distrusts(const struct sr_subject_source *source, uint64_t cluster_id);
-/* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
+/* Advances @needed, initially zeroed, to the object @named in a manifest, if that has a later
+ * epoch. An empty or malformed name is ignored. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
-/* Get the newest head that is as new as @needed. @ret gets the size u32 and ErasureState, and all
- * parts of the table. @target, @fingerprint and @keyring are those of the backups. Without a key it
- * is only checked. SR_NOT_FOUND, or as sr_object_get. */
+/* Gets the newest head that has at least the epoch of @needed, or any epoch with
+ * source->may_be_stale. With source->drops_keyless, lost pages are omitted. @ret gets the size u32
+ * and ErasureState, and then the parts of the table. @target, @fingerprint and @keyring are those
+ * of the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_object_get. The
+ * verification of backups calls this directly, because it chooses no archives to restore. */
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
                           struct sr_archive_keyring keyring, struct sr_buf *ret,
                           struct sr_err *err);
 /* The same for all manifests that @plan has seen. If the keys are missing or corrupt at every
  * location, it settles for less, as far as @source allows: first the newest keys without their lost
- * pages, then older keys, and then none, which leaves @ret empty. Any other error fails it. */
+ * pages, then older keys, and then none, which leaves @ret empty. Any other error fails it. That
+ * order is used because older keys decrypt the subjects that were erased since. Other errors may be
+ * transient, and must not cost any records. */
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
                         struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err);

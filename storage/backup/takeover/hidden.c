@@ -1,7 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the delete markers after the last known backup of each kind, and stops at the first that
- * matters. So the cost does not grow with the number of earlier backups.
+ * Finds later backups and announcements of later clusters behind delete markers (decision 0215). In
+ * a versioned bucket, a plain DELETE adds such a marker, which hides even a locked object from
+ * ordinary listings. An attacker could thus make a restore miss a legal hold, or the deletion of a
+ * user.
+ *
+ * Lifecycle rules leave markers on old backups, which do not matter. So the search starts after the
+ * last verified backup of each kind, and its cost does not grow with the number of earlier ones. It
+ * does not start after the last visible name, which the attacker could have added.
+ *
+ * A finding gives SR_EXISTS. One hidden backup ends the search, because the remedy concerns the
+ * whole target. Hidden objects are not read, because some of their versions may be forged. The
+ * operator removes the markers instead, or accepts the loss, so a forged name cannot prevent a
+ * takeover. A target without versions has no markers, and passes.
  */
 #include "storage/backup/takeover/hidden.h"
 
@@ -10,11 +21,14 @@
 
 #define IS_HIDDEN " is behind a delete marker: remove the markers (docs/operations/targets.md)"
 
-/* Changes of access add no revision, so a backup of the same revision can be later. */
+/* Changes of access add no revision, so a backup of the same revision can be later. Only manifests
+ * count, because an archive without one is not a complete backup. */
 static int stop_at_later(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     const int64_t *revision = arg;
     struct sr_object_parts parts;
+    /* The sequence number alone would not do. If all backups of one kind have expired, the search
+     * starts at their first marker, and only the revision shows that they are old. */
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST &&
         parts.revision >= *revision) {
         return sr_err_set(err, SR_EXISTS, "%s" IS_HIDDEN, object->name);
@@ -29,7 +43,8 @@ static int find_of_kind(struct sr_target *target, const struct sr_known_backups 
     char after[SR_OBJECT_NAME_BYTES_MAX];
     int64_t revision = known->revision;
     sr_object_prefix(known->cluster_id, kind, prefix);
-    /* No manifest of the next sequence sorts before this archive. */
+    /* The listing starts after this name, which need not exist. It has the lowest revision, and an
+     * archive sorts before its manifest, so no manifest of the next sequence number is missed. */
     sr_object_name(known->cluster_id, kind, last_sequence + 1, 0, SR_OBJECT_ARCHIVE, after);
     return sr_target_list_hidden(target, prefix, after, stop_at_later, &revision, err);
 }
@@ -37,10 +52,15 @@ static int find_of_kind(struct sr_target *target, const struct sr_known_backups 
 int sr_hidden_find_backup(struct sr_target *target, const struct sr_known_backups *known,
                           struct sr_err *err)
 {
+    /* Each kind has its own prefix and sequence numbers. */
     SR_TRY(find_of_kind(target, known, SR_ARCHIVE_FULL, known->last_full, err));
     return find_of_kind(target, known, SR_ARCHIVE_INCREMENTAL, known->last_incremental, err);
 }
 
+/* An announcement shows that a cluster of a higher generation has replaced an earlier one. Hiding
+ * it would make a takeover overlook that cluster and its backups. This search does not stop at the
+ * first finding, because @number must reach the highest. A promotion only checks for a finding, and
+ * passes NULL. */
 int sr_hidden_find_announcement(struct sr_target *target, const Strongroom__Generation *own,
                                 uint64_t *number, struct sr_err *err)
 {
@@ -50,6 +70,8 @@ int sr_hidden_find_announcement(struct sr_target *target, const Strongroom__Gene
     if (!sr_generation_is_higher(&highest, own)) {
         return SR_OK;
     }
+    /* The new cluster must be numbered above the hidden one, even if the operator accepts the loss.
+     * Otherwise it would stop as soon as that announcement is visible again. */
     if (number != NULL && highest.number > *number) {
         *number = highest.number;
     }
