@@ -20,8 +20,8 @@
 #include "base/check.h"
 #include "storage/mvcc/store_internal.h"
 
-/* An allowance for pages that belong to no table and cannot be reused either: LMDB's own tables,
- * and what the last two commits have replaced. */
+/* An estimate of the pages that belong to no table and cannot be reused either: LMDB's own tables,
+ * and what the last two commits have replaced. They would otherwise count as free space. */
 #define OVERHEAD_PAGES UINT64_C(16)
 
 static uint64_t table_bytes(const MDB_stat *stat)
@@ -58,6 +58,9 @@ static void refresh_sizes(struct sr_store *store)
         if (tables[i] != lmdb->idx) {
             continue;
         }
+        /* The index buffer estimates from this how many pages a batch will dirty, and sizes its
+         * batches accordingly. With an outdated count, one flush could dirty far more pages than
+         * intended. */
         store->idx_leaves = stat.ms_leaf_pages;
         /* This counts versions. The index also has rows for the links of long keys, and lacks
          * the versions that are still in its buffer. */
@@ -132,6 +135,8 @@ void sr_store_refresh(struct sr_store *store)
 {
     struct sr_store_metrics *metrics = &store->metrics;
 
+    /* The comparator of the index finds this store's name cipher through a thread-local variable,
+     * which a thread sets before it calls LMDB. Measuring itself compares no names. */
     sr_lmdb_enter(&store->lmdb);
     refresh_sizes(store);
     if (!sr_store_measure_disk(store)) {

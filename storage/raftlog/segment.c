@@ -104,8 +104,9 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
                                 err));
     SR_TRY(sr_raftlog_segment_header_encrypt(header, aead, sector, err));
     int status = sr_raftlog_write_file(log, fd, sector, sizeof(sector), 0, "segment header", err);
-    /* The space was allocated, so it runs out only on a file system that copies on write. The
-     * header may be partly written, so fail the log. */
+    /* The space was allocated, so SR_NO_SPACE is rare here: the file system copies on write, or the
+     * kernel lacks another resource (sr_err_is_shortage). It fails the log too. The callers neither
+     * remove the file nor subtract it from disk_bytes, so a retry would count it twice. */
     SR_TRY(status == SR_NO_SPACE ? sr_raftlog_fail(log, err) : status);
     SR_TRY(sr_raftlog_sync_file(log, fd, "segment header", err));
     *ret_aead = SR_TAKE(aead);

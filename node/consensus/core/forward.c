@@ -104,8 +104,10 @@ void sr_core_forward(struct sr_core *core)
         core->now_ms < batches->forward_not_before_ms) {
         return;
     }
-    /* While the limit is reached, or the group commit expects more clients, commands accumulate
-     * into a larger batch. */
+    /* Each log entry needs a sync on every member, however few commands it has. So the follower
+     * limits its batches without a reply, and waits while the group commit expects more clients.
+     * Commands then accumulate into a larger batch. Otherwise a loaded follower would send many
+     * small ones, which also fill the leader's queue (SR_CORE_FORWARDED_MAX). */
     while (batches->own.head != NULL && batches->forwards < SR_CORE_FORWARDS_MAX &&
            sr_core_group_missing(core) == 0 && forward_one(core, leader)) {
     }
@@ -142,7 +144,9 @@ void sr_core_forward_replied(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     /* A retry would add to the leader's overload, or repeat an invalid command. Any other rejection
-     * concerns the leadership, so the commands can still succeed, and go ahead of newer ones. */
+     * concerns the leadership, so the commands can still succeed. They go to the head of the queue,
+     * because the expiry of queued commands checks only the head. If the leader rejects several
+     * batches, the last one ends up first. */
     if (reply->busy) {
         sr_core_batch_reject(core, batch, SR_API_TOO_MANY_REQUESTS);
     } else {

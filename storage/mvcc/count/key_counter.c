@@ -193,7 +193,9 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
         return status;
     }
     bool is_block = counter->piece.work_left == 0;
-    /* The budget may run out exactly at the end. The piece is complete then too. */
+    /* The budget may run out at a key whose successor is the end of the interval. The piece is
+     * complete then too. Otherwise the counter would continue with an empty interval, which costs
+     * another seek, and possibly another batch. */
     if (status == SR_NOT_FOUND || sr_bytes_equal(sr_buf_bytes(&counter->position), interval.end)) {
         move_to(counter, interval.end);
         /* A short piece is recorded if it is an entire block, because that adds no bound. */

@@ -40,8 +40,9 @@
 #define HEADER_BYTES   (4 + SR_SALT_BYTES)
 #define OVERHEAD_BYTES (HEADER_BYTES + SR_AEAD_TAG_BYTES)
 
-/* A file is read only at startup, so a flush rewrites it once it is a day old, to limit latent
- * corruption. */
+/* A file is read only at startup, so its corruption would stay unnoticed until the keys are no
+ * longer in memory. A flush therefore rewrites a file that was written or loaded a day ago. Only
+ * the flush of a memtable does so, and for at most one file (can_keep). */
 #define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
 
 struct sr_subject_file {

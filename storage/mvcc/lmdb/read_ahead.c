@@ -23,6 +23,7 @@
  * memory at each row. */
 void sr_prefetch_page(const uint8_t *page)
 {
+    /* 64 is SR_PREFETCH_BYTES / LINE_BYTES, so the compiler unrolls the entire loop. */
 #pragma GCC unroll 64
     for (size_t at = 0; at < SR_PREFETCH_BYTES; at += LINE_BYTES) {
         __builtin_prefetch(page + at);

@@ -102,7 +102,8 @@ static void load_users(struct sr_access *access, struct sr_system_record *system
     access->users_record = sr_system_record_ref(system_record);
     Strongroom__AuthState *record = unpack_system_record(
         &access->users_arena, &strongroom__auth_state__descriptor, system_record);
-    /* etcd's auth revision starts at 1. */
+    /* etcd's auth revision starts at 1. Without this, AuthStatus would report 0 until the first
+     * change of the users. */
     record->revision = system_record == NULL ? 1 : record->revision;
     access->users = record;
     /* Nothing depends on the spare element of this and the similar allocations below. */

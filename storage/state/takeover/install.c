@@ -52,7 +52,8 @@ int sr_control_install_open(struct sr_store *store, struct sr_bytes rows,
     struct sr_control_install *install = sr_zalloc(sizeof(*install));
     install->origin = origin;
     /* Repeating a change of a subject needs secret bytes for new keys, which are derived from this
-     * seed. */
+     * seed. A promotion uses the seed in its command instead, because members with their own random
+     * bytes would derive different keys. */
     sr_random_bytes(install->seed, sizeof(install->seed));
     sr_arena_init(&install->arena, SR_APPLY_UNPACK_BYTES_MAX);
     if (rows.size > 0) {
@@ -89,9 +90,11 @@ static int begin_selection(struct sr_control_install *install, struct sr_store *
 }
 
 /* Selects the requests, cancellations, and erasures that the cluster of @keys made after it had
- * stored those keys. A person who has returned after such an erasure loses nothing by its
- * repetition, because the new records have a later key than @keys. That is not so for the rows of
- * an earlier cluster. */
+ * stored those keys. These rows are the store's own, so opening has not selected them, and the old
+ * keys would make a hidden or erased person readable again. A person who has returned after such an
+ * erasure loses nothing by its repetition, because the new records have a later key than @keys. The
+ * rows of an earlier cluster are not selected, because @keys can have the key of a person who has
+ * returned since. */
 int sr_control_install_select_after_keys(struct sr_control_install *install, struct sr_store *store,
                                          struct sr_keys_point keys, struct sr_err *err)
 {
@@ -111,9 +114,10 @@ int sr_control_install_select_after_keys(struct sr_control_install *install, str
     return SR_OK;
 }
 
-/* Adds the rows of the subjects that the keys do not know. Only values that are older than their
- * pattern are left of those, because they are not encrypted. So they precede the subject's erasure,
- * even if the person has returned since. */
+/* Selects the requests and erasures of the subjects that the keys do not know. A value that was
+ * written before its subject pattern existed is not encrypted with a subject key, so it would
+ * otherwise be readable again. No other value of such a subject is left. Repeating the erasure is
+ * thus safe even if the person has returned since, because all remaining values precede it. */
 static void select_unknown(struct sr_control_install *install, struct sr_subjects *table,
                            const struct sr_control_index *stored)
 {
@@ -454,8 +458,9 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
      * installing them, and in a promotion the installed policy can enable the audit log. */
     SR_TRY(audit_rows(install, err));
     SR_TRY(audit_dropped_actions(install, err));
-    /* Purges precede subjects. Hiding or showing a subject writes its values again, which would
-     * save them from a purge. */
+    /* Purges precede subjects, both the finished ones and those that are only decided. Hiding or
+     * showing a subject writes its values again, which would move them out of the scope of a
+     * purge. */
     SR_TRY(sr_control_install_purges(install, err));
     SR_TRY(sr_control_delete_decided(install, err));
     SR_TRY(sr_control_install_subjects(install, keys, err));
