@@ -68,7 +68,20 @@ static void run_survey(struct world *world, struct operator_state *command)
     survey->now_ms = (world->now_ns - command->started_ns) / WORLD_MS;
 }
 
-/* Members that stop for good can leave the region without a majority. */
+/* Whether a member is down, but will start again. */
+static bool is_any_restarting(const struct world *world)
+{
+    for (size_t i = 0; i < world->count; i++) {
+        if (!world->members[i].alive && world->members[i].start_at_ns != WORLD_NEVER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Members that stop for good can leave the region without a majority. The operator then declares
+ * them gone. That must be true: if two operators each declared the other's standby gone during its
+ * restart, they would create two clusters, and the clients could be left with the fenced one. */
 static void follow_advice(struct world *world, struct operator_state *command)
 {
     const char *reason = command->step.reason;
@@ -82,7 +95,7 @@ static void follow_advice(struct world *world, struct operator_state *command)
     } else if (strstr(reason, "is the primary") != NULL) {
         /* A switchover has got there first. */
         command->run.cancels = command->is_giving_up = true;
-    } else if (is_stuck && world->failover.counts.fenced > 0) {
+    } else if (is_stuck && world->failover.counts.fenced > 0 && !is_any_restarting(world)) {
         command->run.allows_minority = world->failover.has_allowed_minority = true;
     }
 }
