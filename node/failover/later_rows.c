@@ -177,6 +177,7 @@ static void take_rows(struct search *search, struct sr_target_reader *reader)
 {
     struct sr_err err = {0};
     if (sr_control_rows_check(sr_buf_bytes(&reader->rows), &err) == SR_OK) {
+        sr_buf_reserve_wiping(&search->rows, reader->rows.size); /* they have password hashes */
         sr_buf_append(&search->rows, reader->rows.data, reader->rows.size);
         sr_control_merge(&search->rows);
         for (size_t i = 0; i < reader->fetched_count; i++) {

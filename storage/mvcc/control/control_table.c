@@ -160,6 +160,8 @@ int sr_control_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_b
     memcpy(aad, key.data, KEY_BYTES);
     memcpy(aad + KEY_BYTES, value.data, REVISION_BYTES);
     struct sr_bytes encrypted = {value.data + REVISION_BYTES, value.size - REVISION_BYTES};
+    /* Earlier rows in @out can have password hashes. */
+    sr_buf_reserve_wiping(out, encrypted.size);
     SR_TRY_PREFIX(sr_value_decrypt(decryptor, txn, SR_DOMAIN_CONTROL,
                                    (struct sr_bytes){aad, sizeof(aad)}, encrypted,
                                    sr_buf_extend(out, encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES),

@@ -77,6 +77,12 @@ void sr_control_row_pack(const struct sr_control_row *row, struct sr_buf *out)
     /* A truncated size would make readers misparse all later rows. A row that was read from a list
      * always fits. */
     sr_check(row->author.size <= UINT16_MAX && row->value.size <= UINT32_MAX);
+    /* Rows can have password hashes, which a reallocation would leave in freed memory. */
+    size_t fixed_bytes = sizeof(row->id) + (6 + is_hold(row)) * sizeof(uint64_t) +
+                         sizeof(uint16_t) + sizeof(uint32_t);
+    size_t size = fixed_bytes + row->author.size + row->value.size;
+    size_t end = out->size + size;
+    sr_buf_reserve_wiping(out, size);
     sr_buf_append(out, row->id, sizeof(row->id));
     sr_buf_append_u64(out, row->stamp.generation);
     sr_buf_append_u64(out, row->stamp.start_ms);
@@ -91,6 +97,7 @@ void sr_control_row_pack(const struct sr_control_row *row, struct sr_buf *out)
     if (is_hold(row)) {
         sr_buf_append_u64(out, (uint64_t)row->retained_from);
     }
+    sr_check(out->size == end);
 }
 
 bool sr_control_row_read(struct sr_reader *reader, struct sr_control_row *ret)

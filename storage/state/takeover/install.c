@@ -36,6 +36,8 @@ void sr_control_install_index(struct sr_control_install *install)
 {
     /* A second call needs drop_indexes first, or it would leak the old indexes. */
     sr_check(install->merged_list.size == 0);
+    /* Growing between the two appends would leave password hashes in freed memory. */
+    sr_buf_reserve(&install->merged_list, install->own_list.size + install->newer_list.size);
     sr_buf_append(&install->merged_list, install->own_list.data, install->own_list.size);
     sr_buf_append(&install->merged_list, install->newer_list.data, install->newer_list.size);
     sr_control_merge(&install->merged_list);
