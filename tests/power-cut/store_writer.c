@@ -19,6 +19,7 @@
 #include "proto/command.pb-c.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/mvcc/view.h"
+#include "storage/state/range/range.h"
 #include "storage/state/state.h"
 
 #define CLUSTER          1

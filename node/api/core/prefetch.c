@@ -23,6 +23,7 @@
 #include "base/secret.h"
 #include "base/thread.h"
 #include "proto/limits.h"
+#include "storage/state/range/range.h"
 
 /* Each thread needs one of the store's limited number of views, and up to eight loops have a
  * pool. */

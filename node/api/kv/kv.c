@@ -13,6 +13,7 @@
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/validate.h"
+#include "storage/state/kv/txn_read.h"
 #include "storage/state/range/range.h"
 #include "storage/state/values/command_values.h"
 

@@ -28,6 +28,7 @@
 #include "storage/state/index/update.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/kv/txn_path.h"
+#include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 #include "storage/state/values/command_values.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs read-only transactions (declared in storage/mvcc/view.h). They need no log entry, and run on
- * the client event loops. So that a large one does not block other clients, it runs in batches,
- * each with its own view (a snapshot of the store):
+ * Runs read-only transactions. They need no log entry, and run on the client event loops. So that a
+ * large one does not block other clients, it runs in batches, each with its own view (a snapshot of
+ * the store):
  *
  *    compares ──path──► check ranges ──► each range in order ──► done
  *
@@ -11,6 +11,8 @@
  * been sent yet, so the client notices only if the restarts reach their limit, or if a range names
  * a revision that is now compacted.
  */
+#include "storage/state/kv/txn_read.h"
+
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
@@ -18,6 +20,7 @@
 #include "proto/validate.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/kv/txn_path.h"
+#include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 
 /* Without a limit, frequent compactions or erasures could keep a long read running forever.

@@ -11,6 +11,7 @@
 #include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/history/time_search.h"
+#include "storage/state/range/range.h"
 #include "storage/state/state.h"
 #include "tests/simulation/member/files.h"
 #include "tests/simulation/world.h"

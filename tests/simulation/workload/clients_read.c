@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "proto/rejection.h"
+#include "storage/state/range/range.h"
 #include "tests/simulation/workload/request.h"
 #include "tests/simulation/world.h"
 

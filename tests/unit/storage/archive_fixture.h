@@ -10,6 +10,7 @@
 #include "storage/backup/archive_format.h"
 #include "storage/backup/restore/staging.h"
 #include "storage/snapshot/incremental.h"
+#include "storage/state/range/range.h"
 #include "storage/state/state.h"
 #include "tests/unit/storage/random_commands.h"
 

@@ -12,6 +12,8 @@
 #include "proto/batch.h"
 #include "proto/command.pb-c.h"
 #include "proto/rejection.h"
+#include "storage/state/kv/txn_read.h"
+#include "storage/state/range/range.h"
 #include "storage/state/state.h"
 
 #define COMMANDS_TERM   5

@@ -9,7 +9,9 @@
 #include "storage/snapshot/incremental.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
+#include "storage/state/kv/txn_read.h"
 #include "storage/state/lease/lease_read.h"
+#include "storage/state/range/range.h"
 #include "storage/state/watch/events.h"
 #include "tests/unit/storage/faults/script.h"
 

@@ -7,6 +7,7 @@
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/state/range/range.h"
 #include "storage/state/state.h"
 #include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/random_commands.h"

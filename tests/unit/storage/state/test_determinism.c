@@ -4,6 +4,7 @@
  * its encryption keys, its memtable size, when it flushes, and where it replays the log from after
  * a crash.
  */
+#include "storage/state/range/range.h"
 #include "tests/unit/storage/random_commands.h"
 
 enum { ENTRIES = 400 };

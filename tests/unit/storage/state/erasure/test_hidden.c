@@ -5,7 +5,9 @@
  */
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/kv/txn_read.h"
 #include "storage/state/lease/lease_read.h"
+#include "storage/state/range/range.h"
 #include "storage/state/watch/events.h"
 #include "tests/unit/storage/policy_commands.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"

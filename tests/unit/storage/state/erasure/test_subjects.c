@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/range/range.h"
 #include "storage/state/state.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 

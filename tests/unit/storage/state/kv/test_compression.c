@@ -8,6 +8,7 @@
 #include "storage/snapshot/incremental_format.h"
 #include "storage/state/core/context.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/range/range.h"
 #include "storage/state/values/command_values.h"
 #include "storage/state/watch/events.h"
 #include "tests/dictionary.h"

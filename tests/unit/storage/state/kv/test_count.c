@@ -4,6 +4,7 @@
  */
 #include <pthread.h>
 
+#include "storage/state/range/range.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
 #define SUBJECTS 40

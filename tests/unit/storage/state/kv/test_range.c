@@ -4,6 +4,7 @@
  * batch size.
  */
 #include "proto/rejection.h"
+#include "storage/state/range/range.h"
 #include "tests/unit/storage/commands.h"
 
 #define NONE    ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE

@@ -2,6 +2,7 @@
  *
  * Tests transactions against etcd's rules, case by case.
  */
+#include "storage/state/kv/txn_read.h"
 #include "tests/unit/storage/commands.h"
 
 #define EQUAL     ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL
