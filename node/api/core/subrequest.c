@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Serves a client's call, such as Lock, with a series of ordinary calls, the subrequests. Those
- * pass through the whole pipeline with the client's credentials, so a service that is built from
- * them needs no permission checks of its own.
+ * pass through the whole pipeline with the client's credentials, so each is authorized like a
+ * direct call. A service must itself check any permission that its subrequests do not require. For
+ * example, a waiter for a lock only reads, so its permission to write is checked before the grant.
  *
  * One object has both calls. The client's is registered as a stream, so that the object learns when
  * it ends. The subrequest has no connection: its call operations buffer the response, and schedule
@@ -22,9 +23,10 @@
 #include "node/api/core/internal.h"
 #include "proto/message.h"
 
-/* Limits the stream messages that wait for a step. A step consumes all, so this is rarely reached.
- * The sender then has to try again later. on_reserve applies the same limit to a single response,
- * except in a transfer. */
+/* Limits the stream messages that wait for a step. The step of Observe stops consuming them while
+ * its client is slow, and no memory budget counts them, so they could otherwise grow without bound.
+ * At the limit, the sender has to try again later. on_reserve applies the same limit to a single
+ * response, except in a transfer. */
 #define RESPONSE_BYTES_MAX ((size_t)1024 * 1024)
 
 static void wake(struct api_subrequest *subrequest)
@@ -58,8 +60,9 @@ static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
     }
 }
 
-/* Continues a transfer that waits for its client. This runs on each wakeup, so it calls the step
- * directly. Scheduling it would cause another wakeup, and the loop would spin. */
+/* Continues a transfer that waits for its client. This runs on each wakeup, because a transfer that
+ * waited for a tick whenever its connection was full would be slow. It calls the step directly.
+ * Scheduling it would cause another wakeup, and the loop would spin. */
 static void poll_transfer(struct sr_api *api, struct api_stream *stream)
 {
     struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
@@ -87,7 +90,9 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     }
     sr_buf_append(&subrequest->client, call->client.data, call->client.size);
     sr_buf_append(&subrequest->attribution, call->attribution.data, call->attribution.size);
-    call->on_fail = NULL; /* the subrequests are audited instead */
+    /* on_fail audits a rejection. The pipeline sets it for each subrequest, whose error then fails
+     * the client's call too, so one denial would otherwise be recorded twice. */
+    call->on_fail = NULL;
     subrequest->token = sr_strdup(call->token);
     subrequest->step = step;
     sr_list_init(&subrequest->ready);

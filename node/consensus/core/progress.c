@@ -137,8 +137,10 @@ static bool awaits_responses(struct sr_core *core)
     return false;
 }
 
-/* Whether a report is due early. That includes a member that has caught up, or that has become
- * impaired, as by a shutdown or a full disk. A member that merely falls behind waits for the
+/* Whether a report is due early. That includes a member that has caught up, because commands such
+ * as `member wait` wait for that. It also includes one that has become impaired, as by a shutdown
+ * or a full disk. Until that is reported, another node counts the member toward the quorum, and
+ * could begin a planned stop that loses it. A member that merely falls behind waits for the
  * periodic report. */
 static bool has_changed(struct sr_core *core)
 {

@@ -401,7 +401,10 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
     SR_AUTO_PTR(sr_hold_set_unref) struct sr_hold_set *full_holds = NULL;
     SR_TRY(sr_hold_set_of_rows((struct sr_bytes){staged->hold_rows.data, staged->full_holds_end},
                                &full_holds, err));
-    if (writer->store->apply.applied_index == 0) { /* otherwise an earlier call has set the state */
+    /* A nonzero index means that an earlier call has set the state, and then run out of space.
+     * sr_snapshot_writer_set_state ignores a second call, so a policy that was computed now would
+     * not be installed. */
+    if (writer->store->apply.applied_index == 0) {
         SR_TRY(extend_retention(staged, err));
     }
     build_final_header(staged, &header);

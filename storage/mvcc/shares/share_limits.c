@@ -27,7 +27,9 @@
 #define DECAY_NS      (3600000 * MS_NS)
 #define DECAY_DIVISOR 35
 
-/* An identity with this many recent calls is an application, whatever its roles. */
+/* An identity with this many recent calls turns on the limits of the others, even if it has no
+ * permissions for keys. Otherwise applications that have only certificates would not be protected
+ * from each other. A user without a role never counts (is_neighbor). */
 #define ACTIVE_CALLS 1000
 /* Time is limited if others had calls in this many of the last 64 refreshes. One isolated, short
  * call thus does not slow bulk work. */
@@ -47,8 +49,9 @@
 #define BYTE_NS_MIN       2
 #define BYTE_NS_MAX       12
 #define CALLS_PER_BYTE_NS 16
-/* An identity with this many delayed calls gets half as many through as the others, if they make at
- * least FLOODED_CALLS between refreshes. */
+/* An identity with more than FLOOD_CALLS delayed calls gets half as many through as the others, if
+ * they make at least FLOODED_CALLS between refreshes. Small calls are exempt from the limits on
+ * time (sr_share_credit_call), so only the limit on calls can slow a flood of them. */
 #define FLOOD_CALLS   512
 #define FLOODED_CALLS 100
 
@@ -123,7 +126,8 @@ static void reconcile(struct sr_shares *shares, size_t resource, int64_t total)
 }
 
 /* Old records gradually stop counting toward any account. Otherwise the largest application would
- * be limited first, and not the one that grows fastest. */
+ * be limited first, and not the one that grows fastest. Request IDs, leases, and hidden subjects do
+ * not decay. They count until they are freed, and reconcile then returns them. */
 static void decay(struct sr_share *share)
 {
     /* Adding 1 lets small amounts reach 0 despite the integer division. */

@@ -6,7 +6,8 @@
  * can match both a number and a string, so it selects one span of names for each type.
  *
  * A page ends only before a record that the caller may read, and its token names the last one
- * returned, so neither depends on other records.
+ * returned, so neither depends on other records. A position contains an indexed value, so a token
+ * for the last entry that was examined could reveal the value of a record that was skipped.
  *
  * A page that skips many entries takes several views, and entries have no history. So each later
  * step adds the entries that have appeared behind its position, which it finds through the events,
@@ -153,7 +154,8 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
     if (*ret == NULL || (*ret)->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
         return *ret == NULL ? SR_API_INDEX_NOT_FOUND : SR_API_INDEX_NOT_READY;
     }
-    /* This runs before each step, but the token is decoded only once. */
+    /* This runs before each step, but the token must be decoded only once. read_token appends to
+     * find->start, so a second call would corrupt the position. */
     return find->start.size > 0 || request->page_token.len == 0 ||
                    read_token(view, *ret, request, &find->start)
                ? SR_API_NONE

@@ -95,8 +95,9 @@ static bool is_same_definition(const Strongroom__V1__PendingAction *a,
 
 /* Even without its counts, an index shows whether its records have a duplicate or exceed a limit,
  * and the size of the database shows whether they have the field. So it waits if the caller may not
- * read them. A request that is invalid, or names an existing index, gets its result at once.
- * Without a grace period, the direct path applies too, which includes the first part of the
+ * read them. A request that is invalid, or names an existing index, creates nothing, and gets its
+ * result at once. Otherwise it would wait for the grace period only to be rejected or to have no
+ * effect. Without a grace period, the direct path applies too, which includes the first part of the
  * scan. */
 static bool must_wait(const struct sr_policy_step *step,
                       const Strongroom__V1__IndexCreateRequest *request)
