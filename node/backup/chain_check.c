@@ -13,8 +13,8 @@
  * A second covers the older ones, which a restore to an earlier time needs. It can take hours, so
  * each has its own position and its own limit.
  *
- * This detects only deleted and empty objects, because the size of an archive is only in its
- * manifest. It reads no archive.
+ * This detects deleted and empty objects, and a corrupt manifest after a gap. It reads no other
+ * manifest and no archive, so it misses other corruption.
  */
 #include <string.h>
 
@@ -146,11 +146,23 @@ static int step_back(struct walk *walk, uint64_t sequence, uint64_t *ret_next, s
     }
     SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     walk->reads++;
-    SR_TRY(sr_prefix_read_own(walk->job->target, &parts, walk->catalog, walk->job->config->name,
-                              &manifest, err));
+    int status =
+        sr_prefix_read_manifest(walk->job->target, &parts, walk->job->config->name, &manifest, err);
+    if (status == SR_CORRUPT) {
+        /* A restore cannot pass this backup, whatever the gap before it was. Its log index is
+         * unknown, so that of the last backup is the bound. */
+        bool is_in_full = parts.revision < walk->full->revision;
+        walk->loss = (struct chain_loss){.sequence = sequence,
+                                         .revision = parts.revision,
+                                         .index = is_in_full ? 0 : walk->chain->last_index};
+        *ret_next = 0;
+        return SR_OK;
+    }
+    SR_TRY(status);
     /* A foreign or unreadable manifest shows nothing about this gap. The walk then skips the
      * gap, so that the earlier backups are still checked. */
-    return manifest != NULL ? follow_link(walk, manifest->body, ret_next, err) : SR_OK;
+    bool is_own = manifest != NULL && sr_backup_is_own_signer(walk->catalog, manifest->public_key);
+    return is_own ? follow_link(walk, manifest->body, ret_next, err) : SR_OK;
 }
 
 /* Moves @position back by one step, or sets it to 0 at a loss or at the start of the chain. Returns

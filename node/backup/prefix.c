@@ -13,28 +13,39 @@
 
 /* ---- Single backups ---- */
 
-int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *parts,
-                       const Strongroom__BackupCatalog *catalog, const char *target_name,
-                       struct sr_manifest **ret, struct sr_err *err)
+int sr_prefix_read_manifest(struct sr_target *target, const struct sr_object_parts *parts,
+                            const char *target_name, struct sr_manifest **ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
-    struct sr_err ignored = {0};
     SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
     size_t size = 0;
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
     const struct sr_manifest_expect expect = {
         .name = name, .cluster_id = parts->cluster_id, .target = target_name};
-    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
     *ret = NULL;
-    if (status == SR_OK &&
-        sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
+    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
+    if (status != SR_OK) {
+        /* An object that cannot be downloaded may be intact, so it does not count as corrupt. */
+        return status == SR_REJECTED || status == SR_LIMIT || status == SR_IO ? SR_OK : status;
+    }
+    status = sr_manifest_open((struct sr_bytes){data, size}, &expect, ret, err);
+    return status == SR_CORRUPT ? status : SR_OK;
+}
+
+int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *parts,
+                       const Strongroom__BackupCatalog *catalog, const char *target_name,
+                       struct sr_manifest **ret, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    int status = sr_prefix_read_manifest(target, parts, target_name, &manifest, err);
+    *ret = NULL;
+    if (manifest != NULL &&
         (catalog == NULL || sr_backup_is_own_signer(catalog, manifest->public_key))) {
         *ret = SR_TAKE(manifest);
     }
-    /* An object that cannot be read counts as foreign. */
-    return status == SR_REJECTED || status == SR_LIMIT || status == SR_IO ? SR_OK : status;
+    /* A corrupt manifest shows no signer, so it counts as foreign. */
+    return status == SR_CORRUPT ? SR_OK : status;
 }
 
 int sr_prefix_find_signer(struct sr_target *target, const struct sr_object_parts *parts,

@@ -36,6 +36,12 @@ int sr_prefix_find_signer(struct sr_target *target, const struct sr_object_parts
 int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *parts,
                        const Strongroom__BackupCatalog *catalog, const char *target_name,
                        struct sr_manifest **ret, struct sr_err *err);
+/* Downloads the manifest of @parts, whichever key has signed it. The caller frees it. It is NULL if
+ * the object cannot be read, or has a later format. SR_CORRUPT: the object is not a valid manifest
+ * for this name and @target_name (NULL: any). SR_NOT_FOUND. Any other error comes from the target.
+ */
+int sr_prefix_read_manifest(struct sr_target *target, const struct sr_object_parts *parts,
+                            const char *target_name, struct sr_manifest **ret, struct sr_err *err);
 /* Whether the archive of @parts, which has no manifest, is encrypted with this cluster's key. */
 bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
                               const Strongroom__BackupCatalog *catalog);

@@ -13,13 +13,12 @@
 
 static unsigned manifests_read;
 
-WRAP(int, sr_prefix_read_own,
-     (struct sr_target * target, const struct sr_object_parts *parts,
-      const Strongroom__BackupCatalog *catalog, const char *target_name, struct sr_manifest **ret,
-      struct sr_err *err))
+WRAP(int, sr_prefix_read_manifest,
+     (struct sr_target * target, const struct sr_object_parts *parts, const char *target_name,
+      struct sr_manifest **ret, struct sr_err *err))
 {
     manifests_read++;
-    return __real_sr_prefix_read_own(target, parts, catalog, target_name, ret, err);
+    return __real_sr_prefix_read_manifest(target, parts, target_name, ret, err);
 }
 
 static void back_up_writes(struct world *world, unsigned backups)
@@ -184,6 +183,15 @@ static void an_empty_object_is_a_loss(void **state)
     expect(*state, 1, 2, 3);
 }
 
+static void a_corrupt_manifest_hides_no_loss_before_it(void **state)
+{
+    truncate_object(*state, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, 2, 100);
+    remove_object(*state, SR_OBJECT_MANIFEST, 1);
+    expect(*state, 1, 1, 2);
+    back_up_writes(*state, 2);
+    expect(*state, 2, 1, 2);
+}
+
 static void a_truncated_full_backup_is_replaced(void **state)
 {
     truncate_object(*state, SR_ARCHIVE_FULL, SR_OBJECT_ARCHIVE, -1, 100);
@@ -279,6 +287,7 @@ int main(void)
         TEST(a_loss_of_a_backup_without_writes_causes_a_full_backup),
         TEST(a_second_loss_at_the_same_revision_is_reported),
         TEST(an_empty_object_is_a_loss),
+        TEST(a_corrupt_manifest_hides_no_loss_before_it),
         TEST(a_truncated_full_backup_is_replaced),
         TEST(the_older_walk_is_limited_and_reaches_the_oldest_backup),
         TEST(the_older_walk_does_not_delay_the_newest),
