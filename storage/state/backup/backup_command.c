@@ -48,6 +48,7 @@ struct catalog_builder {
     struct sr_used_targets used;
     Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
     Strongroom__BackupChain chain;
+    Strongroom__BackupChain full_chain; /* a pruning can change both chains of a target */
     Strongroom__BackupEntry entry;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 1];
     /* If this stays false, the command succeeds without a new catalog or epoch. */
@@ -179,12 +180,26 @@ static bool is_listed(const Strongroom__BackupPrune *prune, uint64_t sequence)
     return false;
 }
 
+/* Moves the time at which @entry was found missing to its chain, before the entry is removed. A
+ * compliance report for a long period would otherwise omit the loss. */
+static void remember_loss(struct catalog_builder *builder, const Strongroom__BackupEntry *entry)
+{
+    size_t at = chain_position(builder, entry->target, SR_ARCHIVE_FULL);
+    if (has_chain(builder, at, entry->target, SR_ARCHIVE_FULL) &&
+        entry->missing_ms > builder->chains[at]->lost_ms) {
+        builder->full_chain = *builder->chains[at];
+        builder->full_chain.lost_ms = entry->missing_ms;
+        builder->chains[at] = &builder->full_chain;
+    }
+}
+
 static void prune_entries(struct catalog_builder *builder, const Strongroom__BackupPrune *prune)
 {
     size_t kept = 0;
     for (size_t i = 0; i < builder->catalog.n_entry; i++) {
         if (strcmp(builder->entries[i]->target, prune->target) == 0 &&
             is_listed(prune, builder->entries[i]->sequence)) {
+            remember_loss(builder, builder->entries[i]);
             builder->changed = true;
         } else {
             builder->entries[kept++] = builder->entries[i];

@@ -200,6 +200,26 @@ static void a_truncated_full_backup_is_replaced(void **state)
     expect(*state, 1, 0, 3);
 }
 
+static void the_loss_of_a_full_backup_outlives_its_entry(void **state)
+{
+    struct world *world = *state;
+    truncate_object(world, SR_ARCHIVE_FULL, SR_OBJECT_ARCHIVE, -1, 100);
+    expect(world, 1, 0, 2);
+    SR_SHARED const Strongroom__BackupCatalog *before = world_record(world);
+    assert_int_not_equal(before->entry[0]->missing_ms, 0);
+
+    Strongroom__BackupPrune request = STRONGROOM__BACKUP_PRUNE__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(PRUNE, prune, &request);
+    request.target = world->target.name;
+    request.sequence = &before->entry[0]->sequence;
+    request.n_sequence = 1;
+    assert_int_equal(world_apply(world, &change), SR_API_NONE);
+    SR_SHARED const Strongroom__BackupCatalog *after = world_record(world);
+    assert_int_equal(after->n_entry, 1);
+    assert_int_equal(sr_backup_chain(after, "far", SR_ARCHIVE_FULL)->lost_ms,
+                     before->entry[0]->missing_ms);
+}
+
 static void add_long_older_part(struct world *world)
 {
     for (unsigned i = 0; i < 30; i++) {
@@ -289,6 +309,7 @@ int main(void)
         TEST(an_empty_object_is_a_loss),
         TEST(a_corrupt_manifest_hides_no_loss_before_it),
         TEST(a_truncated_full_backup_is_replaced),
+        TEST(the_loss_of_a_full_backup_outlives_its_entry),
         TEST(the_older_walk_is_limited_and_reaches_the_oldest_backup),
         TEST(the_older_walk_does_not_delay_the_newest),
         TEST(a_backup_that_is_pruned_during_the_check_is_no_loss),
