@@ -24,8 +24,14 @@
 static bool has_incrementals(const Strongroom__BackupChain *incremental,
                              const Strongroom__BackupEntry *entry)
 {
-    return incremental != NULL && incremental->since_revision > 0 &&
-           entry->revision >= incremental->since_revision &&
+    if (incremental == NULL || incremental->since_revision == 0) {
+        return false;
+    }
+    /* A lost backup with only changes of access has the revision of the full backup before it. Only
+     * the log index shows that the gap follows that full backup. */
+    bool precedes_loss =
+        entry->revision == incremental->since_revision && entry->index < incremental->lost_index;
+    return !precedes_loss && entry->revision >= incremental->since_revision &&
            entry->revision <= incremental->until_revision;
 }
 

@@ -151,6 +151,12 @@ static void a_loss_of_a_backup_without_writes_causes_a_full_backup(void **state)
     }
     remove_object(world, SR_OBJECT_MANIFEST, -2);
     expect(world, 3, 1, 3);
+
+    /* The second full backup has the revision of the lost one, but the gap follows it. */
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    struct sr_backup_window window;
+    assert_true(sr_backup_window(catalog, "far", &window));
+    assert_ptr_equal(window.first, catalog->entry[2]);
 }
 
 static void a_second_loss_at_the_same_revision_is_reported(void **state)
