@@ -197,7 +197,7 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
     X(DETECTED, COUNTER, BOTH, "backup_missing_detected_total",                                    \
       "Times that this node found a backup missing from the target.")                              \
     X(LAG, GAUGE, INCREMENTAL, "backup_lag_seconds",                                               \
-      "Age of the oldest write that is not backed up; 0 if none.")                                 \
+      "Age of the oldest write or change of access that is not backed up; 0 if none.")             \
     X(UNTESTED, GAUGE, FULL, "backup_full_untested",                                               \
       "Full backups that have not passed a restore test.")                                         \
     X(MISSING, GAUGE, FULL, "backup_full_missing",                                                 \

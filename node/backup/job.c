@@ -76,6 +76,25 @@ static uint64_t chain_end(const Strongroom__BackupCatalog *catalog, const char *
     return chain == NULL ? 0 : chain->finished_ms;
 }
 
+/* Returns for how long the target has lacked a change of access, in milliseconds. Such a change,
+ * as of a user or a legal hold, has no revision and no commit time. So this counts from the first
+ * measurement that saw it, and starts again whenever a backup makes progress. */
+static uint64_t measure_access_lag(struct sr_backup_job *job,
+                                   const Strongroom__BackupCatalog *catalog)
+{
+    uint64_t witnessed_index = sr_backup_witnessed_index(catalog, job->config->name);
+    if (sr_store_control_index(job->context->store) <= witnessed_index) {
+        job->unwitnessed_ms = 0;
+        return 0;
+    }
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    if (job->unwitnessed_ms == 0 || witnessed_index != job->witnessed_index) {
+        job->unwitnessed_ms = now_ms;
+        job->witnessed_index = witnessed_index;
+    }
+    return now_ms - job->unwitnessed_ms;
+}
+
 static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
@@ -94,8 +113,9 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
                                         : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);
     }
     sr_gauge_set(&job->metrics.lag_revisions, lag > 0 ? lag : 0);
-    sr_gauge_set(&job->metrics.lag_ms,
-                 lag > 0 && now_ms > written_ms ? (int64_t)(now_ms - written_ms) : 0);
+    uint64_t records_ms = lag > 0 && now_ms > written_ms ? now_ms - written_ms : 0;
+    uint64_t access_ms = measure_access_lag(job, catalog);
+    sr_gauge_set(&job->metrics.lag_ms, (int64_t)(records_ms > access_ms ? records_ms : access_ms));
 }
 
 void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)

@@ -49,6 +49,9 @@ struct sr_backup_job {
     /* Only for the renewer thread. */
     unsigned long long progress_bytes; /* bytes transferred at the last progress */
     uint64_t progress_ns;              /* time of the last progress; 0: no backup is running */
+    uint64_t witnessed_index;          /* of the target, when the lag was last measured */
+    uint64_t
+        unwitnessed_ms; /* monotonic: since when the target lacks a change of access; 0: none */
 
     /* Only for the job's thread. */
     uint64_t token; /* identifies this job's claims */

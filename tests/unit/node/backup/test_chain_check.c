@@ -280,6 +280,27 @@ static void a_backup_that_is_pruned_during_the_check_is_no_loss(void **state)
     assert_true(world->members[1].intercept == NULL);
 }
 
+static int64_t measure_lag_ms(struct world *world)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    sr_backup_job_measure(&world->members[1].changes, catalog);
+    return sr_gauge_read(&world->members[1].changes.metrics.lag_ms);
+}
+
+static void a_change_of_access_that_no_backup_has_counts_as_lag(void **state)
+{
+    struct world *world = *state;
+    assert_int_equal(measure_lag_ms(world), 0);
+    world->members[1].dead = true;
+    applied(&world->fixture, add_user("ann", ""));
+    (void)measure_lag_ms(world);
+    world_run(world, 5 * SECOND, SECOND);
+    assert_true(measure_lag_ms(world) >= (int64_t)(5 * SECOND));
+    world->members[1].dead = false;
+    run_incremental_backup(world, 0);
+    assert_int_equal(measure_lag_ms(world), 0);
+}
+
 static uint64_t witnessed_index(struct world *world)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
@@ -319,6 +340,7 @@ int main(void)
         TEST(the_older_walk_is_limited_and_reaches_the_oldest_backup),
         TEST(the_older_walk_does_not_delay_the_newest),
         TEST(a_backup_that_is_pruned_during_the_check_is_no_loss),
+        TEST(a_change_of_access_that_no_backup_has_counts_as_lag),
         TEST(a_target_witnesses_nothing_until_its_loss_is_repaired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
