@@ -25,8 +25,7 @@
 
 /* Limits the stream messages that wait for a step. The step of Observe stops consuming them while
  * its client is slow, and no memory budget counts them, so they could otherwise grow without bound.
- * At the limit, the sender has to try again later. on_reserve applies the same limit to a single
- * response, except in a transfer. */
+ * At the limit, the sender has to try again later. */
 #define RESPONSE_BYTES_MAX ((size_t)1024 * 1024)
 
 static void wake(struct api_subrequest *subrequest)
@@ -216,14 +215,14 @@ static bool on_read(struct sr_call *call)
     return true;
 }
 
-/* A transfer's responses go on to the client, so they count toward that client's memory. Other
- * subrequests have no budget, and only a fixed limit. */
+/* A transfer's responses go on to the client, so they count toward that client's memory. Any other
+ * subrequest reads at most two records, which the next step consumes. A fixed limit must not refuse
+ * those: the read would wait for memory forever, as for a leader with a large value. */
 static bool on_reserve(struct sr_call *call, size_t size)
 {
     const struct api_subrequest *subrequest = subrequest_of(call);
-    return subrequest->is_transfer
-               ? !subrequest->has_client || sr_call_reserve(subrequest->stream.call, size)
-               : size < RESPONSE_BYTES_MAX;
+    return !subrequest->is_transfer || !subrequest->has_client ||
+           sr_call_reserve(subrequest->stream.call, size);
 }
 
 static void on_resume(struct sr_call *call)

@@ -2,6 +2,7 @@
 """Tests that leases last while they are renewed, across leader changes, and that their keys are deleted on expiry."""
 
 import collections
+import os
 import queue
 import re
 import signal
@@ -14,6 +15,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness import messages as m
 from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.runner.soak import SOAK
 
@@ -131,6 +133,18 @@ def test_etcdctl_lock_and_elect(shared):
     assert leader.stdout.readline() == "first\n"
     leader.send_signal(signal.SIGINT)
     leader.wait(timeout=WAIT_TIMEOUT_S)
+
+
+def test_a_leader_with_a_large_value_can_be_read(shared):
+    value = os.urandom(1_200_000)
+    lease = grant(shared.nodes[0], 60)
+    with shared.nodes[0].channel() as channel:
+        def call(method, request):
+            return channel.unary_unary(f"/v3electionpb.Election/{method}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+
+        leader = m.CampaignResponse.FromString(call("Campaign", m.CampaignRequest(name=b"large", lease=lease))).leader
+        call("Proclaim", m.ProclaimRequest(leader=leader, value=value))
+        assert m.LeaderResponse.FromString(call("Leader", m.LeaderRequest(name=b"large"))).kv.value == value
 
 
 def test_python_etcd3(shared):
