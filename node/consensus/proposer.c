@@ -48,7 +48,9 @@ void sr_proposer_free(struct sr_proposer *proposer)
     if (proposer == NULL) {
         return;
     }
-    /* Results may have arrived after their caller timed out. */
+    /* Results may have arrived after their caller timed out, and closing a mailbox that is not
+     * empty aborts the node. The origin is never removed, because other threads read the origins
+     * without a lock. So consensus must have stopped, or it could post to the freed mailbox. */
     free_results(sr_mailbox_take(&proposer->mailbox));
     sr_mailbox_close(&proposer->mailbox);
     pthread_mutex_destroy(&proposer->mutex);
@@ -64,6 +66,8 @@ void sr_proposer_start(struct sr_proposer *proposer, struct sr_consensus *consen
 void sr_proposer_stop(struct sr_proposer *proposer)
 {
     atomic_store(&proposer->consensus, NULL);
+    /* The wakeup follows the store, so that a waiting caller sees the NULL. Otherwise that caller
+     * could sleep until its timeout, and delay the shutdown for as long. */
     sr_mailbox_wake(&proposer->mailbox);
     /* Wait for the current caller to return. It may still be using consensus, which is freed
      * next. */
@@ -106,8 +110,10 @@ static bool take_results(struct sr_proposer *proposer, struct awaited *awaited)
     struct sr_msg *list = sr_mailbox_take(&proposer->mailbox);
     for (struct sr_msg *msg = list; msg != NULL; msg = msg->next) {
         const struct sr_result *result = sr_container(msg, struct sr_result, msg);
-        /* Counting is enough, because each command gets one result, in any order. The first error
-         * is kept, so that a later success cannot hide it. */
+        /* Results arrive in any order, and the first error is kept, so that a later success cannot
+         * hide it. A command gets two results if consensus reports a timeout and the command is
+         * applied anyway. The count can then reach 0 early, and must not wrap around. Counting is
+         * still enough, because one of the two is an error, so it causes no false success. */
         if (result->sequence >= awaited->first && awaited->count > 0) {
             awaited->error = awaited->error != SR_API_NONE ? awaited->error : result->error;
             awaited->count--;
@@ -149,8 +155,8 @@ static enum sr_api_error submit(struct sr_proposer *proposer, Strongroom__Comman
         return SR_API_REQUEST_TOO_LARGE;
     }
     if (!sr_consensus_propose(consensus, proposal)) {
-        /* Consensus has no space for the proposal, and has not taken ownership of it. No result
-         * will follow, so it must not be awaited. */
+        /* Consensus is stopping or has no space for the proposal, and has not taken ownership of
+         * it. No result will follow, so it must not be awaited. */
         sr_proposal_free(proposal);
         return SR_API_TOO_MANY_REQUESTS;
     }

@@ -58,7 +58,9 @@ void sr_failover_describe(const Strongroom__V1__LineageFile *file,
     status->accepted_round = file->accepted_round;
     status->accepted = file->accepted;
     status->term = info->term;
-    /* Until the node is detached, the store can have advanced since @info was read. */
+    /* Until the node is detached, the store can have advanced since @info was read. The status must
+     * not show more entries applied than its log has, because check_request would reject a decision
+     * with that position as malformed. */
     status->last_index = info->last_index > point.index ? info->last_index : point.index;
     status->last_term = info->last_term;
     status->leader = info->active_leader;

@@ -9,9 +9,9 @@
  *
  * If the log is full, the target is a voter that has stored entries that the leader could not, and
  * so has more space. If all disks are full, the member with the longest log remains the leader. If
- * the store is full, the target is a voter with the entire log. A voter that is *impaired*
- * (it is stopping, has disk trouble, or cannot campaign) is chosen only if no other qualifies. Its
- * store may be full too, so the transfer waits for a grace period.
+ * the store is full, the target is a voter with the entire log. That voter's store may be full too,
+ * so the leader first waits for a grace period. In both cases, a voter that is *impaired* (it is
+ * stopping, has disk trouble, or cannot campaign) is chosen only if no other qualifies.
  */
 #include <inttypes.h>
 
@@ -75,7 +75,8 @@ void sr_core_space_step(struct sr_core *core)
         space->not_before_ms = core->log_full ? core->now_ms : core->now_ms + GRACE_PERIOD_MS;
     }
     /* libraft handles one transfer at a time, and can hold on to core->transfer after it has
-     * cleared the transferee. */
+     * cleared the transferee. Another transfer would reuse that request while libraft still points
+     * to it. */
     if (core->now_ms < space->not_before_ms || raft_transferee(&core->raft) != 0 ||
         core->raft.transfer != NULL) {
         return;

@@ -15,8 +15,11 @@
  * signed the next. If some key is outside that chain, the operator must choose.
  *
  * A manifest lists only the latest retired keys, and one administrator can cause any number of
- * rotations. So if that list is full, any other key counts as retired too: that grants it no trust,
- * because its manifests still need a link (decision 0214).
+ * rotations. So if the signer's list is full, any other key counts as retired too (decision 0214).
+ * That grants it no trust, because its manifests still need a link. As an unknown key, it would get
+ * its genuine backups skipped despite their links, or make the restore fail. The rule applies only
+ * once the signer is chosen: without a pinned key, a full backup whose key is outside the chain
+ * still makes the operator choose (check_key_chain).
  *
  * Old backups may be locked, so they cannot be signed again. A limit by time or by sequence number
  * would not work either, because a forger chooses both. Links point from newer manifests to older
@@ -397,8 +400,8 @@ size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **l
     for (size_t i = count; i-- > 0;) {
         bool is_referenced = remove_reference(planner, list[i]->sha256);
         trusted[i] = is_referenced || sr_plan_signer(planner, list[i]) == SR_PLAN_SIGNER_TRUSTED;
-        /* Without a rotation, the signer has signed every genuine manifest, so no link is
-         * needed. */
+        /* Without a rotation, the signer has signed every genuine manifest, so recording the links
+         * would only cost time and memory. */
         if (trusted[i] && planner->has_retired) {
             reference_all(planner, list[i]->body);
         }

@@ -38,7 +38,9 @@ static void set_id(struct sr_blob *blob)
 }
 
 /* The client sends the secret @upload with each call, so any node derives the same key, and none
- * stores it during the upload. Another user or record gets another blob from the same secret. */
+ * stores it during the upload. Another user or record gets another blob from the same secret. An
+ * upload is found by its ID, so a caller who had learned the secret could otherwise write to
+ * another user's upload, or publish it as another record. */
 void sr_blob_of_upload(struct sr_bytes upload, const char *user, struct sr_bytes key,
                        struct sr_blob *ret)
 {
@@ -195,6 +197,8 @@ int sr_blob_decrypt_chunk(const struct sr_blob *blob, uint32_t number, struct sr
     if (chunk->size <= OVERHEAD_BYTES ||
         !decrypt_part(gcm, SR_BLOB_CHUNK, number, sr_buf_bytes(chunk),
                       chunk->data + SR_GCM_NONCE_BYTES)) {
+        /* With SR_KEY, the client learns that this one blob is lost. With SR_CORRUPT, the node
+         * would report that its whole store has failed (api_fail_read). */
         return sr_err_set(err, SR_KEY, "chunk %" PRIu32 " of the blob is missing or corrupt",
                           number);
     }
