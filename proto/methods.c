@@ -63,3 +63,40 @@ bool sr_method_same_service(enum sr_method_id one, enum sr_method_id other)
     const char *name = strrchr(path, '/') + 1;
     return strncmp(path, sr_method(other)->path, (size_t)(name - path)) == 0;
 }
+
+/* Returns the field @name of @message, or NULL unless that is a single value of the type bytes. */
+static const ProtobufCBinaryData *bytes_field(const ProtobufCMessage *message, const char *name)
+{
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
+    if (field == NULL || field->type != PROTOBUF_C_TYPE_BYTES ||
+        field->label == PROTOBUF_C_LABEL_REPEATED ||
+        (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+        return NULL;
+    }
+    return (const void *)((const char *)message + field->offset);
+}
+
+static bool is_audited_by_keys(const ProtobufCMessage *request)
+{
+    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
+        if (sr_methods[i].request == request->descriptor &&
+            sr_methods[i].audit == SR_AUDITED_BY_KEYS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct sr_request_keys sr_request_keys(const ProtobufCMessage *request)
+{
+    const ProtobufCBinaryData *key = bytes_field(request, "key");
+    if (key == NULL) {
+        return (struct sr_request_keys){0};
+    }
+    const ProtobufCBinaryData *end = bytes_field(request, "range_end");
+    return (struct sr_request_keys){.key = *key,
+                                    .range_end = end != NULL ? *end : (ProtobufCBinaryData){0},
+                                    .is_range = end != NULL,
+                                    .is_read = is_audited_by_keys(request)};
+}

@@ -25,8 +25,9 @@ enum sr_method_audit {
     /* Every call, but the handler does not wait for the entry, so it works without a quorum. */
     SR_AUDITED_ASYNC,
     /* A call whose request reads a key under audit.read_prefixes. The handler runs only after the
-     * entry is committed. The keys are in the fields `key` and `range_end`, and a
-     * request without the first may read any key (storage/audit/key_list.h). */
+     * entry is committed. The keys are in the fields `key` and `range_end`, and the pipeline also
+     * requires the permission to read them. A request without the first field may read any key, so
+     * its handler must check the permission itself. */
     SR_AUDITED_BY_KEYS,
     /* The same calls, but the first request does not determine the keys, as in a watch or an index
      * lookup. So the handler must propose the entry itself. */
@@ -453,5 +454,17 @@ const struct sr_method *sr_method_find(const char *path);
 bool sr_method_is_own(enum sr_method_id id);
 /* Whether @one and @other belong to the same gRPC service. */
 bool sr_method_same_service(enum sr_method_id one, enum sr_method_id other);
+
+/* The fields `bytes key` and `bytes range_end` of a request, from which they are borrowed. */
+struct sr_request_keys {
+    ProtobufCBinaryData key;
+    ProtobufCBinaryData range_end; /* empty: a single key */
+    bool is_range;                 /* the request's type has both fields */
+    bool is_read;                  /* its type has the first, and its method is audited BY_KEYS */
+};
+
+/* Returns the keys that @request names; all zero if its type has no field `key`. Authorization and
+ * auditing both use this, so a read that is declared BY_KEYS cannot get one without the other. */
+struct sr_request_keys sr_request_keys(const ProtobufCMessage *request);
 
 #endif

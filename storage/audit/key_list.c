@@ -126,44 +126,15 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
     return true;
 }
 
-/* Returns the field @name of @message, or NULL unless that is a single value of the type bytes. */
-static const ProtobufCBinaryData *bytes_field(const ProtobufCMessage *message, const char *name)
-{
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
-    if (field == NULL || field->type != PROTOBUF_C_TYPE_BYTES ||
-        field->label == PROTOBUF_C_LABEL_REPEATED ||
-        (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
-        return NULL;
-    }
-    return (const void *)((const char *)message + field->offset);
-}
-
-static bool is_audited_by_keys(const ProtobufCMessage *request)
-{
-    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
-        if (sr_methods[i].request == request->descriptor &&
-            sr_methods[i].audit == SR_AUDITED_BY_KEYS) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool sr_audit_keys_of_fields(struct sr_buf *keys, const ProtobufCMessage *request)
 {
-    const ProtobufCBinaryData *key = bytes_field(request, "key");
-    if (key == NULL) {
-        return false;
-    }
-    const ProtobufCBinaryData *end = bytes_field(request, "range_end");
-    bool reads = is_audited_by_keys(request);
+    struct sr_request_keys named = sr_request_keys(request);
     /* Elsewhere, a field `key` alone need not name a record, and could be a secret. */
-    if (reads || end != NULL) {
-        sr_audit_keys_add(keys, reads ? SR_AUDIT_READ : SR_AUDIT_ABOUT, sr_bytes_from(*key),
-                          end != NULL ? sr_bytes_from(*end) : single_key);
+    if (named.is_read || named.is_range) {
+        sr_audit_keys_add(keys, named.is_read ? SR_AUDIT_READ : SR_AUDIT_ABOUT,
+                          sr_bytes_from(named.key), sr_bytes_from(named.range_end));
     }
-    return reads;
+    return named.is_read;
 }
 
 bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret)

@@ -22,7 +22,8 @@
 #include "proto/attribution.h"
 #include "proto/blob.pb-c.h"
 #include "proto/erasure.pb-c.h"
-#include "proto/history.pb-c.h"
+#include "proto/index.pb-c.h"
+#include "proto/methods.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
@@ -195,14 +196,13 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
 static bool accesses_keys(const ProtobufCMessage *message)
 {
     return message->descriptor == &etcdserverpb__range_request__descriptor ||
-           message->descriptor == &strongroom__v1__history_request__descriptor ||
            message->descriptor == &strongroom__v1__find_request__descriptor ||
            message->descriptor == &etcdserverpb__put_request__descriptor ||
            message->descriptor == &etcdserverpb__delete_range_request__descriptor ||
            message->descriptor == &etcdserverpb__txn_request__descriptor ||
-           message->descriptor == &strongroom__v1__blob_read_request__descriptor ||
            message->descriptor == &strongroom__v1__blob_upload_request__descriptor ||
-           message->descriptor == &etcdserverpb__lease_leases_request__descriptor;
+           message->descriptor == &etcdserverpb__lease_leases_request__descriptor ||
+           sr_request_keys(message).is_read;
 }
 
 /* The list of leases reveals something about all keys. But it has no name or value, so the role
@@ -220,18 +220,8 @@ static bool permits_keys(struct sr_access *access, const Strongroom__Caller *cal
     if (message->descriptor == &etcdserverpb__range_request__descriptor) {
         return sr_access_permits_range(access, caller, (const Etcdserverpb__RangeRequest *)message);
     }
-    if (message->descriptor == &strongroom__v1__history_request__descriptor) {
-        const Strongroom__V1__HistoryRequest *history = (const void *)message;
-        Etcdserverpb__RangeRequest range = {.key = history->key, .range_end = history->range_end};
-        return sr_access_permits_range(access, caller, &range);
-    }
     if (message->descriptor == &etcdserverpb__put_request__descriptor) {
         return sr_access_permits_put(access, caller, (const Etcdserverpb__PutRequest *)message);
-    }
-    if (message->descriptor == &strongroom__v1__blob_read_request__descriptor) {
-        const Strongroom__V1__BlobReadRequest *read = (const void *)message;
-        return sr_access_permits_range(access, caller,
-                                       &(Etcdserverpb__RangeRequest){.key = read->key});
     }
     if (message->descriptor == &strongroom__v1__blob_upload_request__descriptor) {
         const Strongroom__V1__BlobUploadRequest *upload = (const void *)message;
@@ -245,8 +235,14 @@ static bool permits_keys(struct sr_access *access, const Strongroom__Caller *cal
     if (message->descriptor == &etcdserverpb__lease_leases_request__descriptor) {
         return permits_all(access, caller);
     }
-    return message->descriptor != &etcdserverpb__txn_request__descriptor ||
-           sr_access_permits_txn(access, caller, (const Etcdserverpb__TxnRequest *)message);
+    if (message->descriptor == &etcdserverpb__txn_request__descriptor) {
+        return sr_access_permits_txn(access, caller, (const Etcdserverpb__TxnRequest *)message);
+    }
+    /* Other reads follow from their declarations. With a list here, a new method that was missing
+     * from it would be open to every user. */
+    struct sr_request_keys named = sr_request_keys(message);
+    Etcdserverpb__RangeRequest range = {.key = named.key, .range_end = named.range_end};
+    return !named.is_read || sr_access_permits_range(access, caller, &range);
 }
 
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,

@@ -84,6 +84,9 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
 /* Checks access to a range, for streams and for keys that are not in the request. */
 enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
                               struct sr_bytes key, struct sr_bytes range_end);
+/* Checks access to the keys in @message: those of etcd's KV calls, of an upload, and of every
+ * method that is declared BY_KEYS (proto/methods.h). Any other request needs only a user. The
+ * pipeline calls this, and a read that waits must call it again. */
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
                                       const ProtobufCMessage *message);
 /* Checks again that the caller is a user or an administrator, after a read index. */

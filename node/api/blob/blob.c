@@ -32,9 +32,7 @@ bool api_resolve_blobs(struct sr_api *api, struct api_pending *pending,
     struct sr_err err;
     int status = sr_blob_resolve(api->env->store, command, owner_of(pending->call, command->user),
                                  &api->arena, &err);
-    if (status == SR_COMMAND_REJECTED) {
-        api_pending_fail(api, pending, sr_rejection(status, &err));
-    } else if (status != SR_OK) {
+    if (status != SR_OK) {
         api_fail_read(api, api_pending_drop(api, pending), &err);
     }
     return status == SR_OK;

@@ -242,7 +242,8 @@ bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending,
 bool api_try_read_index(struct sr_api *api, struct api_pending *pending);
 /* Requests a read index without a call, only to advance sr_api.confirmed_ms. */
 void api_confirm_state(struct sr_api *api);
-/* Fails @call, which is neither pending nor an open stream, with the cause of a failed read. */
+/* Fails @call, which is neither pending nor an open stream, with the cause of a read that has
+ * failed or was rejected (proto/rejection.h). Only a failure is logged. */
 void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err *err);
 /* Queues @pending for ops->read. It no longer times out, because the request timeout is meant for
  * consensus, and a large read can take longer. The call can also fail at once, so do not use

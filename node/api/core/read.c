@@ -151,6 +151,11 @@ void api_reads_resume_prefetched(struct sr_api *api)
  * a warning. */
 void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err *err)
 {
+    /* A rejection, such as for a compacted revision, is an ordinary response to the request. */
+    if (err->status == SR_COMMAND_REJECTED) {
+        sr_call_fail_api(call, sr_rejection(err->status, err));
+        return;
+    }
     bool is_aborted = err->status == SR_REJECTED;
     sr_log(is_aborted ? SR_LOG_WARN : SR_LOG_ERROR, "api", "read failed", "method=%s reason=\"%s\"",
            call->path, err->text);
@@ -189,11 +194,7 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
     struct api_batch batch = {0};
     int status = pending->ops->read(api, pending, view, &batch);
     size_t held = batch.held_bytes;
-    /* A rejection, such as for a compacted revision, is an ordinary response to the request, and is
-     * not logged as a failed read. */
-    if (status == SR_COMMAND_REJECTED) {
-        api_pending_fail(api, pending, sr_rejection(status, &batch.err));
-    } else if (status != SR_OK && status != SR_AGAIN) {
+    if (status != SR_OK && status != SR_AGAIN) {
         api_fail_read(api, api_pending_drop(api, pending), &batch.err);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
         api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
