@@ -3,6 +3,7 @@
  * Starts, stops, and crashes a simulated member, and runs its timers.
  */
 #include "tests/simulation/member/member.h"
+#include "node/consensus/core/internal.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -326,6 +327,7 @@ void member_step(struct member *member)
     }
     run_due(member);
     sr_core_step(member->core);
+    member->was_sole_voter |= sr_core_sole_voter(member->core);
     if (!member->failed && !member->disk.cut_came) {
         check_member(member);
         if (wants_end(member)) {

@@ -112,7 +112,8 @@ struct member {
     uint64_t region_at_ns;
     uint64_t target_at_ns;
 
-    bool has_copy; /* of its directory, taken earlier in this run */
+    bool has_copy;       /* of its directory, taken earlier in this run */
+    bool was_sole_voter; /* since that copy was taken */
 
     /* Promotions. */
     Strongroom__V1__LineageFile *next_lineage; /* of a step that waits for a final log; owned */

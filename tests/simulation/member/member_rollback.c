@@ -30,6 +30,7 @@ void member_rollback_take(struct member *member)
     files_copy(member->disk.dir, log);
     files_copy(member->place.state_path, state);
     member->has_copy = true;
+    member->was_sole_voter = false;
     world_trace(member->world, "member %zu is copied", member->at + 1);
 }
 
@@ -70,6 +71,11 @@ void member_rollback_crashed(struct member *member)
     if (world->rollback_member != member->at || !world->faults.on ||
         sr_incoming_is_complete(&member->place)) {
         return;
+    }
+    /* Changes of the membership can leave a single voter for a while. No other disk need have what
+     * it has committed then, so P1 does not cover its rollback. */
+    if (member->has_copy && member->was_sole_voter) {
+        drop_copy(member);
     }
     if (!member->has_copy) {
         member_rollback_take(member);
