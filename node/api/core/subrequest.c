@@ -216,7 +216,7 @@ static bool on_read(struct sr_call *call)
 }
 
 /* A transfer's responses go on to the client, so they count toward that client's memory. Any other
- * subrequest reads at most two records, which the next step consumes. A fixed limit must not refuse
+ * subrequest reads at most two records, which the next step consumes. A fixed limit must not reject
  * those: the read would wait for memory forever, as for a leader with a large value. */
 static bool on_reserve(struct sr_call *call, size_t size)
 {
