@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Formats and parses RFC 3339 times. The parser requires a complete date with a zone and validates
- * each field, because a restore to the wrong hour would go unnoticed.
+ * each field, because a restore to the wrong hour would go unnoticed. Only the parser for the times
+ * in records accepts less, because those follow FHIR.
  */
 #include "base/rfc3339.h"
 
@@ -49,11 +50,11 @@ static bool one_of(const char **text, const char *characters)
     return is;
 }
 
-/* Read a fraction of a second. Digits after the milliseconds are ignored. */
-static bool fraction(const char **text, unsigned *ret_ms)
+/* Read a fraction of a second. Digits after the nanoseconds are ignored. */
+static bool fraction(const char **text, uint32_t *ret_ns)
 {
-    unsigned scale = 100;
-    *ret_ms = 0;
+    uint32_t scale = 100000000;
+    *ret_ns = 0;
     if (!one_of(text, ".")) {
         return true;
     }
@@ -61,7 +62,7 @@ static bool fraction(const char **text, unsigned *ret_ms)
         return false;
     }
     for (; isdigit((unsigned char)**text); (*text)++, scale /= 10) {
-        *ret_ms += (unsigned)(**text - '0') * scale;
+        *ret_ns += (uint32_t)(**text - '0') * scale;
     }
     return true;
 }
@@ -110,17 +111,17 @@ static bool date_and_time(const char **text, struct tm *ret)
     }
     when.tm_sec = digits(text, 2);
     *ret = when;
-    return when.tm_year >= 70 && when.tm_hour >= 0 && when.tm_hour < 24 && when.tm_min >= 0 &&
+    return when.tm_year >= -1900 && when.tm_hour >= 0 && when.tm_hour < 24 && when.tm_min >= 0 &&
            when.tm_min < 60 && when.tm_sec >= 0 && when.tm_sec < 61;
 }
 
 bool sr_rfc3339_parse(const char *text, uint64_t *ret_ms)
 {
     struct tm when;
-    unsigned ms = 0;
+    uint32_t ns = 0;
     int offset = 0;
-    if (!date_and_time(&text, &when) || !fraction(&text, &ms) || !zone(&text, &offset) ||
-        *text != '\0') {
+    if (!date_and_time(&text, &when) || when.tm_year < 70 || !fraction(&text, &ns) ||
+        !zone(&text, &offset) || *text != '\0') {
         return false;
     }
     struct tm same = when;
@@ -129,7 +130,7 @@ bool sr_rfc3339_parse(const char *text, uint64_t *ret_ms)
     if (same.tm_mday != when.tm_mday || same.tm_mon != when.tm_mon || seconds < offset) {
         return false;
     }
-    *ret_ms = (uint64_t)(seconds - offset) * 1000 + ms;
+    *ret_ms = (uint64_t)(seconds - offset) * 1000 + ns / 1000000;
     return true;
 }
 
@@ -141,4 +142,44 @@ bool sr_rfc3339_parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
     }
     snprintf(complete, sizeof(complete), "%.10sT%sZ", text, is_end ? "23:59:59.999" : "00:00:00");
     return sr_rfc3339_parse(complete, ret_ms);
+}
+
+/* Returns the days from 1970 to the date of @when, or false if there is no such date. Unlike
+ * timegm, this takes no lock and reads no zone file, which could make members disagree on leap
+ * seconds. */
+static bool days_since_1970(const struct tm *when, int64_t *ret)
+{
+    static const int lengths[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    const int64_t days_before_1970 = 719528;
+    int64_t year = when->tm_year + 1900;
+    bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    if (when->tm_mon < 0 || when->tm_mon > 11 || when->tm_mday < 1 ||
+        when->tm_mday > lengths[when->tm_mon] + (when->tm_mon == 1 && is_leap)) {
+        return false;
+    }
+    int64_t earlier_leap_years = (year + 3) / 4 - (year + 99) / 100 + (year + 399) / 400;
+    *ret = year * 365 + earlier_leap_years - days_before_1970 + when->tm_mday - 1;
+    for (int month = 0; month < when->tm_mon; month++) {
+        *ret += lengths[month] + (month == 1 && is_leap);
+    }
+    return true;
+}
+
+bool sr_rfc3339_parse_instant(const char *text, struct sr_instant *ret)
+{
+    char complete[] = "0000-01-01T00:00:00";
+    size_t size = strnlen(text, sizeof(complete));
+    if (size == strlen("2026") || size == strlen("2026-11") || size == strlen("2026-11-23")) {
+        text = memcpy(complete, text, size);
+    }
+    struct tm when;
+    int offset = 0;
+    int64_t days = 0;
+    if (!date_and_time(&text, &when) || !fraction(&text, &ret->nanoseconds) ||
+        (*text != '\0' && !zone(&text, &offset)) || *text != '\0' ||
+        !days_since_1970(&when, &days)) {
+        return false;
+    }
+    ret->seconds = ((days * 24 + when.tm_hour) * 60 + when.tm_min) * 60 + when.tm_sec - offset;
+    return true;
 }

@@ -20,4 +20,15 @@ bool sr_rfc3339_parse(const char *text, uint64_t *ret_ms);
  * that day in UTC, or the last one if @is_end. */
 bool sr_rfc3339_parse_bound(const char *text, bool is_end, uint64_t *ret_ms);
 
+struct sr_instant {
+    int64_t seconds; /* since 1970 in UTC; negative before */
+    uint32_t nanoseconds;
+};
+
+/* Parses a time in a record, of any year from 0000 to 9999. It also accepts the partial dates of
+ * FHIR ("2026", "2026-11", "2026-11-23"), which mean the instant at which they start. Without a
+ * zone, the time is in UTC. Digits after the nanoseconds are ignored, and a leap second equals the
+ * second after it. Returns false if the text is invalid. */
+bool sr_rfc3339_parse_instant(const char *text, struct sr_instant *ret);
+
 #endif

@@ -4,7 +4,9 @@
  */
 #include "tests/unit/cmocka.h"
 
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/rfc3339.h"
 
@@ -94,6 +96,22 @@ static void test_a_date_bounds_a_day(void **state)
     assert_false(sr_rfc3339_parse_bound("2026-02-30", false, &ms));
 }
 
+static void test_instants_agree_with_the_c_library(void **state)
+{
+    (void)state;
+    for (time_t seconds = -62167219200; seconds < 253402300800; seconds += 4999999) {
+        struct tm utc;
+        struct sr_instant instant;
+        char text[80];
+        assert_non_null(gmtime_r(&seconds, &utc));
+        (void)snprintf(text, sizeof(text), "%04d-%02d-%02dT%02d:%02d:%02d.0000000129-01:30",
+                       utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min,
+                       utc.tm_sec);
+        assert_true(sr_rfc3339_parse_instant(text, &instant));
+        assert_true(instant.seconds == seconds + 5400 && instant.nanoseconds == 12);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +120,7 @@ int main(void)
         cmocka_unit_test(test_rejects_invalid_times),
         cmocka_unit_test(test_round_trips),
         cmocka_unit_test(test_a_date_bounds_a_day),
+        cmocka_unit_test(test_instants_agree_with_the_c_library),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
