@@ -160,8 +160,12 @@ auth:
 # indexes:
 #   - name: nhs # up to 64 letters, digits, and "-_."
 #     keys: person/*/Patient # the records, with a star for one segment
-#     field: identifier[*].value # the path of the indexed strings or numbers
-#     unique: false # whether a write that gives two records the same value is rejected
+#     fields: # up to 4, in the order in which the index sorts
+#       - paths: ["$.identifier[*].value"] # up to 4 in JSONPath; the first that selects a value is used
+#         type: plain # for strings and numbers, or `time`
+#     unique: true # whether a write that gives two records the same values is rejected; false by default
+#     unique_within: person/*/ # compare only records below the same match of this start of `keys`; all by default
+#     allow_empty: false # whether the build succeeds although there are records, and none has all fields
 
 # The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
 # (docs/operations/erasure.md).

@@ -41,7 +41,7 @@ add_profile() {
 
 tour_write() {
     step "Write care records and a letter. The user nurse can read them, but neither billing nor the administrator root can."
-    check 0 'pending confirm 1' "strongroom index create nhs --keys 'person/*/Patient' --field nhs --unique"
+    check 0 'pending confirm 1' "strongroom index create nhs --keys 'person/*/Patient' --field '\$.nhs' --unique"
     check 0 'confirmed' 'strongroom pending confirm 1 --profile officer'
     check 0 '' "strongroom put person/4711/Patient '{\"nhs\": 9434765919}' --profile nurse"
     check 0 '' "echo 'Dear Ada' | strongroom blob put person/4711/letter --profile nurse"

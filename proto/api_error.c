@@ -50,9 +50,10 @@ enum sr_api_error sr_api_error_of_text(const char *text)
             return (enum sr_api_error)i;
         }
     }
-    static const enum sr_api_error detailed[] = {SR_API_TIME_COMPACTED, SR_API_SHARE_EXCEEDED,
-                                                 SR_API_THROTTLED,      SR_API_INDEX_DUPLICATE,
-                                                 SR_API_INDEX_VALUE,    SR_API_ACCESS_PENDING};
+    static const enum sr_api_error detailed[] = {
+        SR_API_TIME_COMPACTED,  SR_API_SHARE_EXCEEDED, SR_API_THROTTLED,
+        SR_API_INDEX_DUPLICATE, SR_API_INDEX_VALUE,    SR_API_INDEX_LIMIT,
+        SR_API_INDEX_TIME,      SR_API_INDEX_INVALID,  SR_API_ACCESS_PENDING};
     for (size_t i = 0; i < sizeof(detailed) / sizeof(detailed[0]); i++) {
         const char *start = errors[detailed[i]].text;
         if (strncmp(text, start, strlen(start)) == 0) {

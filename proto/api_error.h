@@ -340,10 +340,12 @@ enum sr_retry_class {
     X(INDEX_DUPLICATE, FAILED_PRECONDITION, BY_CODE,                                               \
       "strongroom: another record has this value in a unique index")                               \
     X(INDEX_VALUE, INVALID_ARGUMENT, BY_CODE,                                                      \
-      "strongroom: value: cannot be indexed: the JSON is malformed, ambiguous, too deep, or has "  \
-      "too many values")                                                                           \
-    X(INDEX_INVALID, INVALID_ARGUMENT, BY_CODE,                                                    \
-      "strongroom: invalid name, key pattern, or field of an index")                               \
+      "strongroom: value: cannot be indexed: the JSON is malformed, ambiguous, or too large")      \
+    X(INDEX_LIMIT, INVALID_ARGUMENT, BY_CODE,                                                      \
+      "strongroom: value: cannot be indexed: its fields have too many values")                     \
+    X(INDEX_TIME, INVALID_ARGUMENT, BY_CODE,                                                       \
+      "strongroom: value: cannot be indexed: a time field has a value that is not a time")         \
+    X(INDEX_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: invalid definition of an index")      \
     X(INDEX_EXISTS, FAILED_PRECONDITION, BY_CODE,                                                  \
       "strongroom: an index of this name has another definition, or is being dropped")             \
     X(INDEX_NOT_FOUND, NOT_FOUND, BY_CODE, "strongroom: no index has this name")                   \
@@ -351,9 +353,16 @@ enum sr_retry_class {
       "strongroom: the index is being built or dropped, or has failed")                            \
     X(TOO_MANY_INDEXES, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: a cluster has at most 64 indexes")                                              \
+    X(FIND_FIELDS, INVALID_ARGUMENT, BY_CODE,                                                      \
+      "strongroom: the lookup has more values and bounds than the index has fields")               \
+    X(FIND_BOUND, INVALID_ARGUMENT, BY_CODE,                                                       \
+      "strongroom: a bound is longer than the part of a string that this index orders")            \
+    X(FIND_TIME, INVALID_ARGUMENT, BY_CODE,                                                        \
+      "strongroom: a time field takes a time such as 2026-03-29T02:30:00+01:00, 2026-03-29, "      \
+      "2026-03, or 2026")                                                                          \
     X(FIND_INVALID, INVALID_ARGUMENT, BY_CODE,                                                     \
-      "strongroom: a lookup takes a value, bounds of at most 128 bytes, or `all`, and no "         \
-      "negative limit")                                                                            \
+      "strongroom: a lookup takes a value, a bound, or `all`, no prefix longer than a key, and "   \
+      "no negative limit")                                                                         \
     X(SUBJECT_HELD, FAILED_PRECONDITION, BY_CODE, "strongroom: the subject is under a legal hold") \
     X(SUBJECT_NOT_HELD, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: the subject is not under a legal hold of this case")                            \
@@ -419,7 +428,8 @@ enum sr_api_error {
 static inline bool sr_api_error_has_detail(enum sr_api_error error)
 {
     return error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE ||
-           error == SR_API_ACCESS_PENDING;
+           error == SR_API_INDEX_LIMIT || error == SR_API_INDEX_TIME ||
+           error == SR_API_INDEX_INVALID || error == SR_API_ACCESS_PENDING;
 }
 
 /* Whether apply has only deferred the command: its log entry had no budget left, or it was built

@@ -426,13 +426,27 @@
 #define SR_INDEXES_MAX 64
 /* Maximum size of an index's name. */
 #define SR_INDEX_NAME_BYTES_MAX 64
-/* Maximum size of an index's field path. */
-#define SR_INDEX_FIELD_BYTES_MAX 127
-/* Entries of one record in all indexes. A value has one, and one more for each star in the index's
- * pattern that a slash follows. */
+/* Fields of an index, and alternative paths of a field. */
+#define SR_INDEX_FIELDS_MAX 4
+#define SR_INDEX_PATHS_MAX  4
+/* Maximum size of one path, and of all paths of an index. */
+#define SR_INDEX_PATH_BYTES_MAX  255
+#define SR_INDEX_PATHS_BYTES_MAX 1024
+/* Segments of a path, including those in its filters. */
+#define SR_INDEX_PATH_SEGMENTS_MAX 16
+/* Entries of one record in all indexes. A distinct tuple of values has one, and one more for each
+ * star in the index's pattern that a slash follows. */
 #define SR_INDEX_ENTRIES_MAX 256
-/* Indexed strings are ordered by this many bytes. Equality uses all of them. */
+/* The work of finding one record's entries in all indexes. A step visits one JSON value. */
+#define SR_INDEX_STEPS_MAX ((size_t)1 << 20)
+/* Indexed strings are ordered by at most this many bytes. Equality uses all of them. */
 #define SR_INDEX_ORDERED_BYTES 128
+/* The conflicts that one failed index lists, and that all list together. Each lists its first one
+ * even beyond the second limit. */
+#define SR_INDEX_CONFLICTS_MAX     100
+#define SR_INDEX_ALL_CONFLICTS_MAX 200
+/* A conflict has this much of each key. */
+#define SR_INDEX_CONFLICT_KEY_BYTES_MAX 256
 /* The cost of one step that builds or drops an index. */
 #define SR_INDEX_STEP_COST 16384
 /* A page of an index lookup ends once it has this size. */

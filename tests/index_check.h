@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compares indexes of the field `n` with a scan of the records, for unit tests and the simulator.
- * It does not use the extractor: a record has an entry if its value begins with {"n":NUMBER.
+ * Compares indexes with a scan of the records, for unit tests and the simulator. It does not use
+ * the extractor, and so knows only two definitions:
+ *
+ * - The field $.n. A record has an entry if its value begins with {"n":NUMBER.
+ * - The fields $.p[*].c and, as a time, $.p[*].t or $.p[*].d, in the records of index_write_value.
  */
 #ifndef SR_TESTS_INDEX_CHECK_H
 #define SR_TESTS_INDEX_CHECK_H
@@ -31,10 +34,7 @@ static inline Strongroom__V1__FindResponse *index_find(struct sr_view *view,
 {
     SR_AUTO(sr_buf_close) struct sr_buf pages = {0};
     SR_AUTO_PTR(sr_message_free) Strongroom__V1__FindResponse *page = NULL;
-    if (request.match_case != STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE) {
-        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
-        request.all = true;
-    }
+    request.all = request.n_values == 0;
     do {
         SR_AUTO(sr_find_close) struct sr_find find = {0};
         struct sr_find_options options = {.request = &request, .permits = index_permits_all};
@@ -67,8 +67,9 @@ static inline bool index_finds(struct sr_view *view, char *name, struct sr_bytes
     (void)snprintf(text, sizeof(text), "%ld", number);
     Strongroom__V1__FindRequest request = STRONGROOM__V1__FIND_REQUEST__INIT;
     request.index = name;
-    request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
-    request.value = text;
+    char *values[] = {text};
+    request.values = values;
+    request.n_values = 1;
     request.keys_only = true;
     request.prefix = sr_binary_from((struct sr_bytes){key.data, is_scoped ? key.size : 0});
     SR_AUTO_PTR(sr_message_free) Strongroom__V1__FindResponse *found = index_find(view, request);
@@ -98,11 +99,107 @@ static inline bool index_lists(struct sr_view *view, const Strongroom__V1__Index
     return found->n_kvs == count;
 }
 
+/* ---- The compound index ---- */
+
+#define INDEX_VALUE_BYTES 160
+#define INDEX_CODES       3
+#define INDEX_HOURS       6
+
+/* The code and the hour of one element of a record's array. The hour -1 is missing. */
+struct index_pair {
+    long code, hour;
+};
+
+static inline struct index_pair index_pair_of(long number, long element)
+{
+    long mixed = number / 3 + element * (1 + number / 9);
+    return (struct index_pair){mixed % INDEX_CODES,
+                               (number / 3 + 4 * element) % (INDEX_HOURS + 1) - 1};
+}
+
+/* Writes a record with the field `n`, and two pairs that follow from @number. The second has the
+ * alternative path, and an offset that makes its text sort unlike its time. */
+static inline void index_write_value(char out[INDEX_VALUE_BYTES], long number)
+{
+    struct index_pair one = index_pair_of(number, 0);
+    struct index_pair other = index_pair_of(number, 1);
+    (void)snprintf(out, INDEX_VALUE_BYTES,
+                   "{\"n\":%d,\"p\":[{\"c\":%d,\"%s\":\"2026-01-01T%02d:00:00Z\"},"
+                   "{\"c\":%d,\"%s\":\"2026-01-01T%02d:00:00+07:00\"}]}",
+                   (int)number, (int)one.code, one.hour < 0 ? "x" : "t", (int)one.hour,
+                   (int)other.code, other.hour < 0 ? "x" : "d", (int)other.hour + 7);
+}
+
+struct index_question {
+    long code;
+    long from; /* the first hour; -1: no bound, which includes a missing hour */
+    bool descends;
+};
+
+/* Returns the hour at which a lookup must return the record with @number, or -2 for not at all. */
+static inline long index_hour_of(long number, struct index_question question)
+{
+    long first = -2;
+    for (long element = 0; number >= 0 && element < 2; element++) {
+        struct index_pair pair = index_pair_of(number, element);
+        if (pair.code == question.code && pair.hour >= question.from &&
+            (first == -2 || (question.descends ? pair.hour > first : pair.hour < first))) {
+            first = pair.hour;
+        }
+    }
+    return first;
+}
+
+/* The revision varies the lookup. */
+static inline struct index_question index_question_at(struct sr_view *view)
+{
+    int64_t revision = sr_view_revision(view);
+    return (struct index_question){revision % INDEX_CODES, revision % 7 - 1, revision % 2 != 0};
+}
+
+/* Whether a lookup returns @count different records that match its question, in order. */
+static inline bool index_returns(struct sr_view *view, const Strongroom__V1__IndexStatus *index,
+                                 size_t count)
+{
+    const struct index_question question = index_question_at(view);
+    char code[24];
+    char start[48];
+    char *values[] = {code};
+    (void)snprintf(code, sizeof(code), "%ld", question.code);
+    (void)snprintf(start, sizeof(start), "2026-01-01T%02ld:00:00+01:00", question.from + 1);
+    Strongroom__V1__FindRequest request = STRONGROOM__V1__FIND_REQUEST__INIT;
+    request.index = index->name;
+    request.values = values;
+    request.n_values = 1;
+    request.start = question.from >= 0 ? start : request.start;
+    request.descending = question.descends;
+    request.limit = sr_view_revision(view) % 5;
+    SR_AUTO_PTR(sr_message_free) Strongroom__V1__FindResponse *found = index_find(view, request);
+    long previous = 0;
+    for (size_t i = 0; i < found->n_kvs; i++) {
+        long hour = index_hour_of(index_number_of(sr_bytes_from(found->kvs[i]->value)), question);
+        if (hour == -2 || (i > 0 && (question.descends ? hour > previous : hour < previous))) {
+            return false;
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (sr_bytes_equal(sr_bytes_from(found->kvs[k]->key),
+                               sr_bytes_from(found->kvs[i]->key))) {
+                return false;
+            }
+        }
+        previous = hour;
+    }
+    return found->n_kvs == count;
+}
+
+/* ---- Scanning ---- */
+
 /* Of an index that is being built, only the counts can be compared. */
 static inline bool index_equals_scan(struct sr_view *view, const Strongroom__V1__IndexStatus *index)
 {
     const struct sr_interval all = {SR_SMALLEST_KEY, SR_NO_END};
     bool is_ready = index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY;
+    bool is_compound = index->n_fields > 1;
     size_t counts[2] = {0};
     size_t visible = 0;
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
@@ -124,14 +221,18 @@ static inline bool index_equals_scan(struct sr_view *view, const Strongroom__V1_
         sr_check(sr_view_plain_value(view, key, &version, &value, NULL) == SR_OK);
         long number = index_number_of(sr_buf_bytes(&value));
         counts[number < 0]++;
-        if (is_ready && number >= 0 && sr_view_hides(view, key) == NULL &&
-            !index_finds(view, index->name, key, number, ++visible % 2 == 0)) {
+        if (!is_ready || number < 0 || sr_view_hides(view, key) != NULL) {
+            continue;
+        }
+        if (is_compound) {
+            visible += index_hour_of(number, index_question_at(view)) != -2;
+        } else if (!index_finds(view, index->name, key, number, ++visible % 2 == 0)) {
             return false;
         }
     }
     return counts[0] == sr_entries_count(view->store, index->id, SR_ENTRY_INDEXED) &&
            counts[1] == sr_entries_count(view->store, index->id, SR_ENTRY_SKIPPED) &&
-           (!is_ready || index_lists(view, index, visible));
+           (!is_ready || (is_compound ? index_returns : index_lists)(view, index, visible));
 }
 
 static inline bool indexes_equal_scans(struct sr_store *store)
@@ -141,6 +242,7 @@ static inline bool indexes_equal_scans(struct sr_store *store)
         SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
         sr_check(sr_view_open(store, &view, NULL) == SR_OK);
         if (state->indexes[i]->state <= STRONGROOM__V1__INDEX_STATUS__STATE__READY &&
+            !sr_index_lists_conflicts(state->indexes[i]) &&
             !index_equals_scan(view, state->indexes[i])) {
             return false;
         }

@@ -45,13 +45,21 @@ static int print_pages(struct command_context *ctx, struct strongroom_query quer
 static int find_records(struct command_context *ctx)
 {
     struct strongroom_query query = {.index = ctx->args[0],
-                                     .value = ctx->args[1],
+                                     .value_count = (size_t)ctx->arg_count - 1,
                                      .start = option_text(ctx, "--from", ""),
                                      .end = option_text(ctx, "--to", ""),
                                      .prefix = strongroom_text(option_text(ctx, "--prefix", ""))};
     bool is_range = *query.start != 0 || *query.end != 0;
-    if ((query.value != NULL) + (ctx->file != NULL) + is_range + option_is_set(ctx, "--all") != 1) {
-        return command_usage(ctx, "expected exactly one of VALUE, --file, a range, and --all");
+    bool selects = query.value_count > 0 || ctx->file != NULL || is_range;
+    if (selects == option_is_set(ctx, "--all")) {
+        return command_usage(ctx, "expected either --all, or a VALUE, --file, or a range");
+    }
+    if (query.value_count + (ctx->file != NULL) > SR_INDEX_FIELDS_MAX) {
+        return command_usage(ctx, "an index has at most %d fields", SR_INDEX_FIELDS_MAX);
+    }
+    const char *values[SR_INDEX_FIELDS_MAX];
+    for (size_t i = 0; i < query.value_count; i++) {
+        values[i] = ctx->args[1 + i];
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
     if (ctx->file != NULL) {
@@ -60,29 +68,32 @@ static int find_records(struct command_context *ctx)
         }
         value.size -= value.size > 0 && value.data[value.size - 1] == '\n';
         sr_buf_append_u8(&value, 0);
-        query.value = (const char *)value.data;
-        if (strlen(query.value) + 1 < value.size) {
+        values[query.value_count++] = (const char *)value.data;
+        if (strlen((const char *)value.data) + 1 < value.size) {
             return command_usage(ctx, "--file: the value contains a NUL byte");
         }
     }
+    query.values = values;
     return print_pages(ctx, query);
 }
 
 const struct command find_commands[] = {
-    COMMAND("find", "INDEX [VALUE]", find_records, "look up records in an index",
-            "Lists the records that have VALUE in INDEX, in the format of `list`. A range is "
-            "listed in the order of the indexed values. Records that you may not read are "
-            "omitted. Exits with 3 if none is found.\n"
-            "    strongroom find nhs 9434765919\n"
-            "    strongroom find observed --all --prefix person/7f3a/ --descending --limit 20",
-            OPTIONS(OPTION("--file FILE", "read a confidential VALUE from FILE, without a final "
-                                          "newline"),
-                    OPTION("--from VALUE", "start at this value"),
-                    OPTION("--to VALUE", "list up to, but not including, this value"),
-                    OPTION("--all", "list the records with any value"),
-                    OPTION("--prefix PREFIX", "only records whose keys start with PREFIX"),
-                    OPTION("--descending", "list the highest value first"),
-                    OPTION("--limit N", "list at most N records", .min = 1, .max = INT64_MAX),
-                    OPTION("--keys-only", "omit the values")),
-            REMOTE_OPTIONS),
+    COMMAND(
+        "find", "INDEX [VALUE]...", find_records, "look up records in an index",
+        "Lists the records that have each VALUE in the first fields of INDEX, in the format of "
+        "`list`. --from and --to bound the next field. "
+        "The order is that of the indexed values. Records that you may not read are "
+        "omitted. Exits with 3 if none is found.\n"
+        "    strongroom find nhs 9434765919\n"
+        "    strongroom find observed 85354-9 --prefix person/7f3a/ --descending --limit 5",
+        OPTIONS(OPTION("--file FILE", "read a confidential last VALUE from FILE, without a final "
+                                      "newline"),
+                OPTION("--from VALUE", "start at this value or time"),
+                OPTION("--to VALUE", "list up to, but not including, this value"),
+                OPTION("--all", "list the records with any value"),
+                OPTION("--prefix PREFIX", "only records whose keys start with PREFIX"),
+                OPTION("--descending", "list the highest value first"),
+                OPTION("--limit N", "list at most N records", .min = 1, .max = INT64_MAX),
+                OPTION("--keys-only", "omit the values")),
+        REMOTE_OPTIONS),
     {0}};

@@ -137,25 +137,29 @@ void access_print_index(const Strongroom__V1__IndexCreateRequest *index, bool is
                         json_t *changes)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf fields = {0};
+    sr_index_describe_fields(index, &fields);
     sr_buf_append_text(&text, index->unique ? "create the unique index " : "create the index ");
     (void)text_escape(strongroom_text(index->name), false, &text);
-    sr_buf_append_text(&text, " of the field ");
-    (void)text_escape(strongroom_text(index->field), false, &text);
+    sr_buf_append_text(&text, index->n_fields == 1 ? " of the field " : " of the fields ");
+    (void)text_escape(text_of(&fields), false, &text);
     sr_buf_append_text(&text, " in ");
     (void)text_escape(strongroom_text(index->keys), false, &text);
+    sr_buf_append_text(&text, index->unique_within[0] != 0 ? ", unique within each " : "");
+    (void)text_escape(strongroom_text(index->unique_within), false, &text);
+    sr_buf_append_text(&text, index->allow_empty ? ", even if it is empty" : "");
     print_line("indexes", &text, is_protected, json_array(), changes);
 }
 
 /* ---- Declarations ---- */
 
 static bool has_index(const Strongroom__V1__PolicyState *state,
-                      const struct sr_declared_index *index)
+                      const Strongroom__V1__IndexCreateRequest *index)
 {
     for (size_t i = 0; i < state->n_indexes; i++) {
-        const Strongroom__V1__IndexStatus *old = state->indexes[i];
-        if (strcmp(old->name, index->name) == 0) {
-            return strcmp(old->keys, index->keys) == 0 && strcmp(old->field, index->field) == 0 &&
-                   (old->unique != 0) == index->unique;
+        const Strongroom__V1__IndexCreateRequest old = sr_index_definition_of(state->indexes[i]);
+        if (strcmp(old.name, index->name) == 0) {
+            return sr_index_definitions_equal(&old, index);
         }
     }
     return false;
@@ -166,8 +170,9 @@ static void print_indexes(const Strongroom__V1__PolicyState *state, const struct
 {
     for (unsigned i = 0; i < policy->indexes_count; i++) {
         const struct sr_declared_index *index = &policy->indexes[i];
-        Strongroom__V1__IndexCreateRequest request = sr_declared_index_request(index);
-        if (!has_index(state, index)) {
+        struct sr_index_fields fields;
+        Strongroom__V1__IndexCreateRequest request = sr_declared_index_request(index, &fields);
+        if (!has_index(state, &request)) {
             access_print_index(&request, sr_protected_keys_overlap_pattern(keys, index->keys),
                                changes);
         }

@@ -21,16 +21,17 @@ var ErrDuplicate = errors.New(textIndexDuplicate)
 // Query selects records through an index, which `strongroom index create` defines.
 type Query struct {
 	Index      string
-	Value      string // "42" finds both the string and the number
-	Range      *Range // instead of Value
-	Prefix     string // only keys that begin with it
+	Values     []string // of the first fields; "42" finds both the string and the number
+	Range      *Range   // of the field after those. A query needs Values or a Range
+	Prefix     string   // only keys that begin with it
 	Descending bool
 	KeysOnly   bool
 	PageSize   int    // 0: 100. A page has at most 1,000 records, and may have fewer, or none
 	PageToken  string // from FindPage. Outside a subject, it shows an indexed value
 }
 
-// Range is the indexed values from Start up to, but not including, End. An empty bound is open.
+// Range is the indexed values from Start up to, but not including, End. An empty bound is open. A time field
+// takes times such as "2026-03" or the result of [time.Time.Format] with [time.RFC3339Nano].
 type Range struct{ Start, End string }
 
 // Find yields the matching records that the caller may read, in the order of their indexed values. Each page shows the
@@ -58,13 +59,11 @@ func (c *Client) Find(ctx context.Context, query Query) iter.Seq2[*mvccpb.KeyVal
 func (c *Client) FindPage(ctx context.Context, query Query) ([]*mvccpb.KeyValue, string, error) {
 	request := message{}.text(1, query.Index).text(5, query.Prefix).number(6, protowire.EncodeBool(query.Descending)).
 		number(7, uint64(query.PageSize)).number(8, protowire.EncodeBool(query.KeysOnly)).text(9, query.PageToken)
-	if query.Range == nil || query.Value != "" {
-		request = request.text(2, query.Value)
-	} else {
-		request = request.number(15, 1)
+	for _, value := range query.Values {
+		request = request.text(2, value)
 	}
 	if query.Range != nil {
-		request = request.text(3, query.Range.Start).text(4, query.Range.End)
+		request = request.number(15, 1).text(3, query.Range.Start).text(4, query.Range.End)
 	}
 	page, err := c.callWithKeys(ctx, methodIndexFind, request)
 	if err != nil {

@@ -3,7 +3,8 @@
 // These tests need a node. tests/clients/test_go.py runs them, or:
 //
 //	strongroom dev --audit --subjects 'person/*/' -- bash
-//	strongroom index create n --keys 'person/*/' --field n --unique && go test
+//	strongroom index create n --keys 'person/*/' --field '$.n' --unique
+//	strongroom index create coded --keys coded/ --field '$.code' --time-field '$.at' && go test
 
 package strongroom
 
@@ -103,12 +104,24 @@ func TestIndexes(t *testing.T) {
 	}
 	_, err := client.Put(ctx, "person/i2/0", `{"n":13}`)
 	equal(t, errors.Is(err, ErrDuplicate), true)
-	equal(t, fmt.Sprint(found(ctx, client, Query{Value: "13"}), found(ctx, client, Query{})), "[person/i1/3] []")
+	equal(t, fmt.Sprint(found(ctx, client, Query{Values: []string{"13"}}), found(ctx, client, Query{Values: []string{""}})), "[person/i1/3] []")
 	query := Query{Range: &Range{"13", "19"}, Prefix: "person/i1/", Descending: true, PageSize: 2}
 	equal(t, fmt.Sprint(found(ctx, client, query)), "[person/i1/7 person/i1/5 person/i1/3]")
-	equal(t, len(must(first(client.Find(ctx, Query{Index: "n", Value: "13", KeysOnly: true}))).Value), 0)
-	_, err = first(client.Find(ctx, Query{Index: "other"}))
+	equal(t, len(must(first(client.Find(ctx, Query{Index: "n", Values: []string{"13"}, KeysOnly: true}))).Value), 0)
+	_, err = first(client.Find(ctx, Query{Index: "other", Range: &Range{}}))
 	equal(t, status.Code(err), codes.NotFound)
+}
+
+func TestCompoundIndex(t *testing.T) {
+	client, ctx := connect(t)
+	for i, at := range []string{"2026-03", "2025", "2026"} {
+		must(client.Put(ctx, fmt.Sprintf("coded/%d", i), fmt.Sprintf(`{"code":"a","at":"%s"}`, at)))
+	}
+	key := func(query Query) string { return string(must(first(client.Find(ctx, query))).Key) }
+	equal(t, key(Query{Index: "coded", Values: []string{"a"}, Range: &Range{Start: "2026-01-01"}}), "coded/2")
+	equal(t, key(Query{Index: "coded", Values: []string{"a", "2026-03-01"}}), "coded/0")
+	_, err := first(client.Find(ctx, Query{Index: "coded"}))
+	equal(t, status.Code(err), codes.InvalidArgument)
 }
 
 func TestLargestTransaction(t *testing.T) {
@@ -123,7 +136,7 @@ func TestLargestTransaction(t *testing.T) {
 		}
 		equal(t, must(client.Txn(ctx).If(conditions...).Then(puts...).Commit()).Succeeded, true)
 	}
-	equal(t, fmt.Sprint(found(ctx, client, Query{Value: "1-4095"})), "[person/large/4095]")
+	equal(t, fmt.Sprint(found(ctx, client, Query{Values: []string{"1-4095"}})), "[person/large/4095]")
 }
 
 func TestBlobs(t *testing.T) {
@@ -162,12 +175,12 @@ func TestErasure(t *testing.T) {
 	erasure := must(client.Erase(ctx, "person/1/", "requested"))
 	equal(t, erasure.State == ErasureHidden && erasure.Due.After(time.Now()), true)
 	equal(t, must(client.Erasure(ctx, "person/1/")), erasure)
-	equal(t, len(found(ctx, client, Query{Value: "1"})), 0)
+	equal(t, len(found(ctx, client, Query{Values: []string{"1"}})), 0)
 	_, err := client.OpenBlob(ctx, "person/1/letter", revision)
 	equal(t, err, ErrNotFound)
 	equal(t, client.CancelErasure(ctx, "person/1/", "a mistake"), nil)
 	equal(t, must(client.Erasure(ctx, "person/1/")), Erasure{})
-	equal(t, len(found(ctx, client, Query{Value: "1"})), 1)
+	equal(t, len(found(ctx, client, Query{Values: []string{"1"}})), 1)
 }
 
 func TestAHoldRetainsHistoryAndBlocksAnErasure(t *testing.T) {
@@ -195,7 +208,7 @@ func TestNoCallLeavesANamespace(t *testing.T) {
 	errorOf := func(_ any, err error) error { return err }
 	for _, err := range []error{errorOf(client.Erase(ctx, "person/2/", "r")), errorOf(client.Erasure(ctx, "person/2/")),
 		client.CancelErasure(ctx, "person/2/", "r"), errorOf(first(client.History(ctx, "person/2/plan"))),
-		errorOf(first(client.Find(ctx, Query{Index: "n", Value: "1"})))} {
+		errorOf(first(client.Find(ctx, Query{Index: "n", Values: []string{"1"}})))} {
 		equal(t, err, ErrWrapped)
 	}
 	equal(t, must(plain.Get(ctx, "person/2/plan")).Count, 1)

@@ -417,7 +417,8 @@ void strongroom_blob_close(struct strongroom_blob *blob);
  * is set, call it again with the result's page_token, which outside a subject shows a value.
  * - Options: limit (default 100, at most 1,000), DESCENDING, KEYS_ONLY.
  * - Result: records, more, page_token, revision.
- * - Errors: NOT_FOUND if the index does not exist; REJECTED until it is built. */
+ * - Errors: NOT_FOUND if the index does not exist; REJECTED until it is built; INVALID if the
+ *   query does not fit its fields. */
 enum strongroom_code strongroom_find(struct strongroom *client,
                                      const struct strongroom_query *query,
                                      const struct strongroom_options *options,

@@ -179,11 +179,14 @@ struct strongroom_blob_info {
     uint8_t digest[32];   /* the SHA-256 of the SHA-256 hashes of its chunks */
 };
 
-/* A lookup in an index. Values are UTF-8: "42" finds both the string and the number. It needs a
- * value or a bound, so that a missing value is an error. The start "" selects all values. */
+/* A lookup in an index. It has values for the first fields, and optionally bounds for the next one.
+ * Both are UTF-8: "42" finds the string and the number, and a time field takes a time such as
+ * "2026-03". It needs a value or a bound, so that a missing value is an error. The start "" selects
+ * all values. */
 struct strongroom_query {
     const char *index;
-    const char *value;                  /* NULL: all values from start to end */
+    const char *const *values; /* none may be NULL */
+    size_t value_count;
     const char *start;                  /* inclusive; NULL: no bound */
     const char *end;                    /* exclusive; NULL: no bound */
     struct strongroom_bytes prefix;     /* only keys that begin with it */

@@ -62,7 +62,7 @@ SR_FINDING_KIND(standby_lag, SR_WARNING, "check the standby, and the link betwee
 SR_FINDING_KIND(too_few_zones, SR_NOTICE, "use three or five voters in at least three zones");
 SR_FINDING_KIND(
     index_failed, SR_WARNING,
-    "correct the records that `strongroom index list` names, drop the index, and create it again");
+    "correct the cause that `strongroom index list` shows, drop the index, and create it again");
 SR_FINDING_KIND(action_pending, SR_NOTICE,
                 "review it with `strongroom pending list`, and confirm or cancel it");
 SR_FINDING_KIND(emergency_access, SR_WARNING,

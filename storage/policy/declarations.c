@@ -10,7 +10,6 @@
 
 #include "proto/access_change.h"
 #include "proto/limits.h"
-#include "storage/policy/index_definition.h"
 
 const struct sr_declared_user *sr_declared_user(const struct sr_declared_access *access,
                                                 const char *name)
@@ -34,13 +33,26 @@ const struct sr_declared_role *sr_declared_role(const struct sr_declared_access 
     return NULL;
 }
 
-Strongroom__V1__IndexCreateRequest sr_declared_index_request(const struct sr_declared_index *index)
+Strongroom__V1__IndexCreateRequest sr_declared_index_request(const struct sr_declared_index *index,
+                                                             struct sr_index_fields *fields)
 {
     Strongroom__V1__IndexCreateRequest request = STRONGROOM__V1__INDEX_CREATE_REQUEST__INIT;
     request.name = index->name;
     request.keys = index->keys;
-    request.field = index->field;
+    fields->count = 0;
+    for (unsigned i = 0; i < index->fields_count; i++) {
+        Strongroom__V1__IndexField *field = sr_index_fields_add(fields);
+        field->paths = index->fields[i].paths;
+        field->n_paths = index->fields[i].paths_count;
+        field->type = (Strongroom__V1__IndexField__Type)index->fields[i].type;
+    }
+    request.fields = fields->list;
+    request.n_fields = fields->count;
     request.unique = index->unique;
+    if (index->unique_within != NULL) {
+        request.unique_within = index->unique_within;
+    }
+    request.allow_empty = index->allow_empty;
     return request;
 }
 
@@ -69,6 +81,22 @@ static int check_user(const struct sr_config_source *source,
     return SR_OK;
 }
 
+static int check_index(const struct sr_config_source *source, const struct sr_declared_index *index,
+                       unsigned number, struct sr_err *err)
+{
+    struct sr_index_fields fields;
+    struct sr_err invalid;
+    const Strongroom__V1__IndexCreateRequest request = sr_declared_index_request(index, &fields);
+    if (sr_index_definition_check(&request, &invalid) == SR_OK) {
+        return SR_OK;
+    }
+    /* The error begins with the member, which has the same name in the file, and gives the line. */
+    char path[SR_CONFIG_PATH_MAX];
+    int size = (int)strcspn(invalid.text, ":");
+    (void)snprintf(path, sizeof(path), "indexes[%u].%.*s", number, size, invalid.text);
+    return sr_config_reject(source, err, path, "%s", invalid.text + size + strlen(": "));
+}
+
 int sr_declarations_validate(const struct sr_config_source *source, const struct sr_policy *policy,
                              struct sr_err *err)
 {
@@ -85,10 +113,7 @@ int sr_declarations_validate(const struct sr_config_source *source, const struct
     }
     for (unsigned i = 0; i < policy->indexes_count; i++) {
         const struct sr_declared_index *index = &policy->indexes[i];
-        if (!sr_index_definition_is_valid(index->name, index->keys, index->field)) {
-            (void)snprintf(path, sizeof(path), "indexes[%u]", i);
-            return sr_config_reject(source, err, path, "invalid name, key pattern, or field");
-        }
+        SR_TRY(check_index(source, index, i, err));
         for (unsigned k = 0; k < i; k++) {
             if (strcmp(policy->indexes[k].name, index->name) == 0) {
                 (void)snprintf(path, sizeof(path), "indexes[%u].name", i);

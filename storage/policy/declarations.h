@@ -6,6 +6,7 @@
 #ifndef SR_STORAGE_POLICY_DECLARATIONS_H
 #define SR_STORAGE_POLICY_DECLARATIONS_H
 
+#include "storage/policy/index_definition.h"
 #include "storage/policy/policy.h"
 
 /* Checks the names in the declarations of @policy, which was filled from @source. SR_INVALID names
@@ -18,7 +19,9 @@ const struct sr_declared_user *sr_declared_user(const struct sr_declared_access 
                                                 const char *name);
 const struct sr_declared_role *sr_declared_role(const struct sr_declared_access *access,
                                                 const char *name);
-/* Returns the call that @index stands for, which borrows from it. */
-Strongroom__V1__IndexCreateRequest sr_declared_index_request(const struct sr_declared_index *index);
+/* Returns the call that @index stands for, which borrows from it and from @fields. That is
+ * overwritten. */
+Strongroom__V1__IndexCreateRequest sr_declared_index_request(const struct sr_declared_index *index,
+                                                             struct sr_index_fields *fields);
 
 #endif

@@ -149,12 +149,24 @@ static const struct sr_config_key access_keys[] = {
     {0}};
 #undef OWNER
 
+/* In the order of IndexField.Type (proto/index.proto). */
+static const char *const field_types[] = {"plain", "time", NULL};
+
+#define OWNER struct sr_declared_field
+static const struct sr_config_key field_keys[] = {
+    LIST("paths", paths, OF(NULL), 1, SR_INDEX_PATHS_MAX, REQUIRED),
+    CHOICE("type", type, field_types),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_declared_index
 static const struct sr_config_key index_keys[] = {
     TEXT("name", name, REQUIRED),
     TEXT("keys", keys, REQUIRED),
-    TEXT("field", field, REQUIRED),
+    LIST("fields", fields, OF_STRUCT(sr_declared_field, field_keys), 1, SR_INDEX_FIELDS_MAX, REQUIRED),
     BOOLEAN("unique", unique),
+    TEXT("unique_within", unique_within),
+    BOOLEAN("allow_empty", allow_empty),
     {0}};
 #undef OWNER
 

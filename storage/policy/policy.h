@@ -60,11 +60,20 @@ struct sr_declared_access {
     bool prune; /* delete all other users and roles */
 };
 
+struct sr_declared_field {
+    char **paths;
+    unsigned paths_count;
+    unsigned type; /* a Strongroom__V1__IndexField__Type */
+};
+
 struct sr_declared_index {
     char *name;
     char *keys;
-    char *field;
+    struct sr_declared_field *fields;
+    unsigned fields_count;
     bool unique;
+    char *unique_within; /* NULL: among all keys */
+    bool allow_empty;
 };
 
 /* The section `auth` of the policy. */

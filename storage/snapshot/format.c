@@ -23,7 +23,9 @@
     (SR_USERS_BYTES_MAX + SR_DICTIONARIES_BYTES_MAX + (size_t)SR_DICTIONARIES_MAX * 144 +          \
      (size_t)(SR_SESSIONS_MAX + SR_FAILED_LOGINS_MAX) * (SR_USER_NAME_BYTES_MAX + 80) +            \
      (size_t)SR_AUDIT_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) + 2 * SR_POLICY_BYTES_MAX +      \
-     (size_t)SR_INDEXES_MAX * 896 + (size_t)2 * SR_KEY_BYTES_MAX +                                 \
+     (size_t)SR_INDEXES_MAX * (512 + SR_INDEX_PATHS_BYTES_MAX) + (size_t)2 * SR_KEY_BYTES_MAX +    \
+     (size_t)(SR_INDEX_ALL_CONFLICTS_MAX + SR_INDEXES_MAX) *                                       \
+         (2 * SR_INDEX_CONFLICT_KEY_BYTES_MAX + 16) +                                              \
      (size_t)SR_PENDING_ACTIONS_MAX * (1024 + SR_HOLD_NAME_BYTES_MAX) +                            \
      (size_t)(SR_REVOKED_IDENTITIES_MAX + SR_ADMINISTRATORS_MAX) * (2 * SR_ACTOR_BYTES_MAX + 32) + \
      (size_t)SR_GUARDED_NAMES_MAX * 8 +                                                            \

@@ -19,7 +19,7 @@ RANGES = [("person/a/summary", ""), ("person/b/summary", ""), ("person/a/letter"
           ("person/", "person0"), ("person/a/", "person/a0"), ("notes/", "notes0"), ("rota/", "rota0"), ("\0", "\0"), ("o", "q")]
 VALUES = {"user": USERS, "role": ROLES, "subject": SUBJECTS, "password": [PASSWORD], "reason": ["routine"], "case_name": ["inquest"],
           "index": ["nhs", "probe"], "keys": ["person/*/summary", "person/a/summary", "notes/", "*/*/summary", "rota/"],
-          "field": ["nhs", "safeguarding"], "value": ["1", '{"nhs": "1"}'], "content": ["safeguarding " * 100],
+          "paths": ["$.nhs", "$.safeguarding"], "values": ["1"], "value": ["1", '{"nhs": "1"}'], "content": ["safeguarding " * 100],
           "lease": [0, LEASE, LEASE + 1], "TTL": [3600], "revision": [0, 0, 4, 8], "start_revision": [1], "zone": ["a", "d"],
           "peer_address": ["127.0.0.1:1"], "peerURLs": ["https://127.0.0.1:1"], "kind": ["data", "backup"], "target": ["far"]}
 DECLARATIONS = [{"access.users[0].name": "rota", "access.users[0].roles[0]": "extra",
@@ -27,7 +27,7 @@ DECLARATIONS = [{"access.users[0].name": "rota", "access.users[0].roles[0]": "ex
                 {"access.roles[0].name": "rota", "access.roles[0].readwrite[0]": ""},
                 {"access.users[0].name": "rota", "access.users[0].password": "true"},
                 {"access.prune": "true"},
-                {"indexes[0].name": "probe", "indexes[0].keys": "person/a/summary", "indexes[0].field": "safeguarding"}]
+                {"indexes[0].name": "probe", "indexes[0].keys": "person/a/summary", "indexes[0].fields[0].paths[0]": "$.safeguarding"}]
 
 
 class Requests:
@@ -81,7 +81,7 @@ class Requests:
             if field.containing_oneof and field.name not in chosen:
                 continue
             if field.message_type:
-                if depth < 3 and (field.containing_oneof or self.random.random() < (0.5 if is_repeated else 0.8)):
+                if depth < 3 and (field.containing_oneof or field.name == "fields" or self.random.random() < (0.5 if is_repeated else 0.8)):
                     inner = getattr(message, field.name)
                     self.fill(inner.add() if is_repeated else inner, path, depth + 1)
                 continue

@@ -109,7 +109,7 @@ class Search:
         (self.cluster.dir / "letter").write_text("SECRET<person/a/letter>")
         self.command("app", f"blob put person/a/letter --file {self.cluster.dir / 'letter'}")
         self.command(self.first, "hold place person/held/ --case inquest --reason order")
-        self.agree("index create nhs --keys person/*/summary --field nhs --unique")
+        self.agree("index create nhs --keys person/*/summary --field $.nhs --unique")
         # The thief could drop it at once while it is being built.
         wait_for(lambda: self.command("app", "index list")[0]["state"] == "ready", "the index")
         text = self.node.policy_path.read_text().replace("access:\n", "access:\n  prune: true\n")

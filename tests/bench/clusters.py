@@ -362,7 +362,7 @@ class Strongroom(Cluster):
         return json.loads(self.call("audit", "status", "--json"))["log"]["last"]
 
     def create_index(self):
-        index = json.loads(self.call(*"index create id --keys person/*/ --field id --unique --json".split()))
+        index = json.loads(self.call(*"index create id --keys person/*/ --field $.id --unique --json".split()))
         require(index["records"] > 0 and index["skipped"] == 0, "a record was not indexed")
 
     def metrics(self, i, pattern):

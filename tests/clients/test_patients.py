@@ -24,9 +24,9 @@ CA, APP = "r/operator/ca.crt", "r/operator/app"
 SETUP = """role add compact
 role grant-permission compact read person/ --prefix
 user grant-role root compact
-index create nhs --keys person/*/Patient --field identifier[*].value --unique
-index create observed --keys person/*/Observation/* --field effectiveDateTime
-index create code --keys person/*/ --field code.coding[*].code
+index create nhs --keys person/*/Patient --field $.identifier[*].value --unique
+index create observed --keys person/*/Observation/* --field $.effectiveDateTime
+index create code --keys person/*/ --field $.code.coding[*].code
 user add app --no-password
 role add care
 role grant-permission care readwrite person/ --prefix
@@ -206,7 +206,7 @@ def test_etcdctl_and_json_maintain_an_index_with_one_audit_entry(cluster):
         post(cluster, "kv/put", {"key": b64("person/other/Patient"), "value": b64(patient("7001"))})
     assert "unique index" in json.load(rejected.value)["message"]
     post(cluster, "kv/put", {"key": b64(key), "value": b64(patient("7002"))})
-    assert [kv["key"] for kv in post(cluster, "strongroom/index/find", {"index": "nhs", "value": "7002"})["kvs"]] == [b64(key)]
+    assert [kv["key"] for kv in post(cluster, "strongroom/index/find", {"index": "nhs", "values": ["7002"]})["kvs"]] == [b64(key)]
     etcdctl(cluster, "del", key)
     output(cluster.call(APP, "find", "nhs", "--from=7001", "--to=7003"), 3)
 

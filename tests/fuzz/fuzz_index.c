@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fuzzes the extraction of index entries. An input is four lines: a key pattern, a field, a key,
- * and a value, which is all the rest.
+ * Fuzzes the extraction of index entries. An input is four lines: a key pattern, the fields, a key,
+ * and a value, which is all the rest. Semicolons separate the fields, and bars their paths. A time
+ * field starts with T.
  */
 #include <stdlib.h>
 
@@ -16,11 +17,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_record(const Strongroom__V1__IndexStatus *index, struct sr_bytes key,
                          struct sr_bytes value)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf list = {0};
+    SR_AUTO(sr_index_names_close) struct sr_index_names names = {0};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     const struct sr_interval keys = sr_index_interval(index, (struct sr_bytes){0}, &end);
     sr_check(sr_interval_contains(&keys, key));
-    if (sr_index_extract(&index, 1, key, value, &list) != 0) {
+    sr_index_extract(&index, 1, key, value, &names);
+    const struct sr_buf list = names.list;
+    if (names.failed != NULL) {
         return;
     }
     size_t count = 0;
@@ -36,11 +39,25 @@ static void check_record(const Strongroom__V1__IndexStatus *index, struct sr_byt
     if (root != NULL && memchr(value.data, 0, value.size) == NULL) {
         const size_t flags = JSON_ENSURE_ASCII | JSON_SORT_KEYS | JSON_ESCAPE_SLASH;
         SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-        SR_AUTO(sr_buf_close) struct sr_buf again = {0};
+        SR_AUTO(sr_index_names_close) struct sr_index_names again = {0};
         size_t size = json_dumpb(root, NULL, 0, flags);
         (void)json_dumpb(root, (char *)sr_buf_extend(&text, size), size, flags);
-        sr_check(sr_index_extract(&index, 1, key, sr_buf_bytes(&text), &again) == 0);
-        sr_check(sr_bytes_equal(sr_buf_bytes(&list), sr_buf_bytes(&again)));
+        sr_index_extract(&index, 1, key, sr_buf_bytes(&text), &again);
+        sr_check(again.failed == NULL);
+        sr_check(sr_bytes_equal(sr_buf_bytes(&list), sr_buf_bytes(&again.list)));
+    }
+}
+
+static void read_field(char *text, char **paths, struct sr_index_fields *fields)
+{
+    Strongroom__V1__IndexField *field = sr_index_fields_add(fields);
+    if (*text == 'T') {
+        field->type = STRONGROOM__V1__INDEX_FIELD__TYPE__TIME;
+        text++;
+    }
+    field->paths = paths;
+    while (text != NULL && field->n_paths < SR_INDEX_PATHS_MAX) {
+        paths[field->n_paths++] = strsep(&text, "|");
     }
 }
 
@@ -53,13 +70,26 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     index.name = sr_unconst("fuzzed");
     index.unique = size % 2 != 0;
     index.keys = strsep(&rest, "\n");
-    index.field = strsep(&rest, "\n");
+    struct sr_index_fields fields = {0};
+    char *paths[SR_INDEX_FIELDS_MAX][SR_INDEX_PATHS_MAX];
+    for (char *line = strsep(&rest, "\n"); line != NULL && fields.count < SR_INDEX_FIELDS_MAX;) {
+        read_field(strsep(&line, ";"), paths[fields.count], &fields);
+    }
+    index.fields = fields.list;
+    index.n_fields = fields.count;
+    if (size % 4 == 1 && strncmp(index.keys, "t/*/", 4) == 0) {
+        index.unique_within = sr_unconst("t/*/");
+    }
+    if (size % 3 == 0) {
+        index.failure = STRONGROOM__V1__INDEX_STATUS__FAILURE__CONFLICTS;
+    }
     const char *key = strsep(&rest, "\n");
     if (rest != NULL && sr_index_is_valid(&index) && sr_index_matches(&index, sr_bytes_of(key))) {
         SR_AUTO(sr_buf_close) struct sr_buf encoded = {0};
         size_t offset = (size_t)(rest - copy);
         check_record(&index, sr_bytes_of(key), (struct sr_bytes){data + offset, size - offset});
-        (void)sr_index_append_value(&encoded, SR_INDEX_NUMBER, rest);
+        (void)sr_index_append_text(&encoded, SR_INDEX_NUMBER, rest, SR_INDEX_ORDERED_BYTES);
+        (void)sr_index_append_text(&encoded, SR_INDEX_TIME, rest, SR_INDEX_ORDERED_BYTES);
     }
     return 0;
 }

@@ -143,7 +143,8 @@ static void use_leases(struct strongroom *client)
 
 static void use_indexes(struct strongroom *client)
 {
-    const struct strongroom_query query = {.index = "n", .value = "1"};
+    const struct strongroom_query query = {
+        .index = "n", .values = (const char *const[]){"1"}, .value_count = 1};
     RETRY(put, client, T("p/1"), T("{\"n\":1}"));
     RETRY(find, client, &query);
     assert_int_equal(result->record_count, 1);

@@ -84,6 +84,7 @@ static void runs_are_not_idle(void **state)
         sum.locks.acquired += one.locks.acquired;
         sum.locks.retried += one.locks.retried;
         sum.indexed += one.indexed;
+        sum.compound_indexed += one.compound_indexed;
         sum.audited += one.audited;
         sum.aimed += one.aimed;
         sum.preemptions += one.preemptions;
@@ -110,6 +111,7 @@ static void runs_are_not_idle(void **state)
     assert_true(sum.locks.acquired > 50);
     assert_true(sum.locks.retried > 50);
     assert_true(sum.indexed > 500);
+    assert_true(sum.compound_indexed > 100);
     assert_true(sum.audited > 500);
     assert_true(sum.aimed > 10);
     assert_true(sum.preemptions > 50);

@@ -379,6 +379,7 @@ static void summarize(const struct world *world, struct world_summary *ret)
         .preemptions = world->preemptions,
         .late_renewals = world->leases.renewed_late,
         .indexed = world->indexed,
+        .compound_indexed = world->compound_indexed,
         .audited = world->audit.checked,
         .blobs_read = world->blobs.read,
         .locks = world->locks.counts,

@@ -112,6 +112,7 @@ struct world {
     struct audit audit;
     uint64_t indexes_at_ns;
     uint64_t indexed;
+    uint64_t compound_indexed;
     struct model model;
     struct watchers watchers;
     struct users users;
@@ -159,9 +160,10 @@ struct world_summary {
     struct backup_counts backup;
     uint64_t renewals;
     uint64_t late_renewals;
-    uint64_t leases;  /* that ended */
-    uint64_t audited; /* operations with an entry, on each member */
-    uint64_t indexed; /* records that were compared with an index */
+    uint64_t leases;           /* that ended */
+    uint64_t audited;          /* operations with an entry, on each member */
+    uint64_t indexed;          /* records that were compared with an index */
+    uint64_t compound_indexed; /* likewise, with the compound one */
     uint64_t blobs_read;
     struct lock_counts locks;
     struct watch_counts watched;

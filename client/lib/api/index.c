@@ -22,13 +22,9 @@ static void send_query(struct call *call, const struct strongroom_query *query, 
 {
     Strongroom__V1__FindRequest request = STRONGROOM__V1__FIND_REQUEST__INIT;
     request.index = sr_unconst(query->index);
-    if (query->value != NULL) {
-        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
-        request.value = sr_unconst(query->value);
-    } else {
-        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
-        request.all = true;
-    }
+    request.values = sr_unconst(query->values);
+    request.n_values = query->value_count;
+    request.all = query->value_count == 0;
     request.start = sr_unconst(query->start);
     request.end = sr_unconst(query->end);
     request.prefix = binary_of(query->prefix);
@@ -39,6 +35,17 @@ static void send_query(struct call *call, const struct strongroom_query *query, 
     call_send(call, SR_METHOD_INDEX_FIND, CALL_READ, &request.base, on_page);
 }
 
+/* protobuf-c would send NULL as an empty string, which is another value. */
+static bool lacks_value(const struct strongroom_query *query)
+{
+    for (size_t i = 0; i < query->value_count; i++) {
+        if (query->values == NULL || query->values[i] == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum strongroom_code strongroom_find(struct strongroom *client,
                                      const struct strongroom_query *query,
                                      const struct strongroom_options *options,
@@ -47,7 +54,10 @@ enum strongroom_code strongroom_find(struct strongroom *client,
     struct call *call = call_begin(client, &options);
     if (call != NULL && (query == NULL || query->index == NULL)) {
         call_fail(call, STRONGROOM_INVALID, "the query names no index");
-    } else if (call != NULL && query->value == NULL && query->start == NULL && query->end == NULL) {
+    } else if (call != NULL && lacks_value(query)) {
+        call_fail(call, STRONGROOM_INVALID, "a value of the query is NULL");
+    } else if (call != NULL && query->value_count == 0 && query->start == NULL &&
+               query->end == NULL) {
         call_fail(call, STRONGROOM_INVALID, "the query has neither a value nor a bound");
     } else if (call != NULL && (options->revision != 0 || options->fence != NULL)) {
         call_fail(call, STRONGROOM_INVALID, "a lookup supports neither a revision nor a fence");

@@ -2,7 +2,7 @@
 """A care-record service with FastAPI. In this directory, run it with either server:
 
     strongroom dev --audit --subjects 'care/*/' -- bash
-    strongroom index create care-number --keys 'care/*/number' --field number --unique
+    strongroom index create care-number --keys 'care/*/number' --field '$.number' --unique
     uvicorn --no-access-log care:app
     gunicorn --preload -w 4 -k uvicorn.workers.UvicornWorker care:app
 

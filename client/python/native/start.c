@@ -4,6 +4,9 @@
  */
 #include "native.h"
 
+/* An index has at most this many fields. */
+#define QUERY_VALUES_MAX 4
+
 struct arguments {
     int operation;
     struct strongroom_bytes key;
@@ -12,9 +15,10 @@ struct arguments {
     PyObject *items;       /* a tuple: the steps of a transaction, a query, or a case */
     struct handle *handle; /* that the call uses or fills */
     struct strongroom_options options;
-    struct strongroom_txn *txn;    /* converted from `items` */
-    struct strongroom_query query; /* likewise */
-    const char *case_name;         /* likewise, of a legal hold */
+    struct strongroom_txn *txn;           /* converted from `items` */
+    struct strongroom_query query;        /* likewise */
+    const char *values[QUERY_VALUES_MAX]; /* of the query */
+    const char *case_name;                /* likewise, of a legal hold */
 };
 
 static void on_done(void *arg, const struct strongroom_result *result)
@@ -129,8 +133,11 @@ static bool convert_items(struct arguments *a)
     if (a->operation == OP_FIND) {
         struct strongroom_query *query = &a->query;
         *query = (struct strongroom_query){.prefix = a->key, .page_token = a->value};
-        return count == 0 || PyArg_ParseTuple(a->items, "sss|s", &query->index, &query->start,
-                                              &query->end, &query->value);
+        query->values = a->values;
+        query->value_count = count > 3 ? (size_t)count - 3 : 0;
+        return count == 0 ||
+               PyArg_ParseTuple(a->items, "sss|ssss", &query->index, &query->start, &query->end,
+                                &a->values[0], &a->values[1], &a->values[2], &a->values[3]);
     }
     if (a->operation == OP_HOLD || a->operation == OP_HOLD_RELEASE) {
         return count == 0 || PyArg_ParseTuple(a->items, "s", &a->case_name);

@@ -49,7 +49,7 @@ def test_lookups(strongroom_client):
     client, keys = strongroom_client, [b"care/%d/%d" % (i % 2, i) for i in range(1001)]  # more than one batch
     with pytest.raises(errors.NotFound):
         list(client.find("n", "1"))
-    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field n --unique".split()],
+    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field $.n --unique".split()],
                    check=True)
     client.transaction([], [txn.put(key, f'{{"n":{i}}}') for i, key in enumerate(keys)])
     assert [record[:2] for record in client.find("n", keys_only=True)] == [(key, b"") for key in keys]
@@ -61,9 +61,21 @@ def test_lookups(strongroom_client):
     assert [record.key for record in page] == [keys[9], keys[7]]
     page = client.find("n", **query, cursor=page.cursor)
     assert [record.key for record in page] == [keys[5]] and page.cursor is None
-    for mistake in ({"value": None}, {"value": "7\0"}, {"cursor": "x"}, {"limit": 0}, {"value": "7", "end": "8"}):
+    for values, options in (([None], {}), (["7\0"], {}), ([], {"cursor": "x"}), ([], {"limit": 0}), (["7"], {"end": "8"}), (["7"] * 5, {})):
         with pytest.raises((TypeError, ValueError)):
-            list(client.find("n", **mistake))
+            list(client.find("n", *values, **options))
+
+
+def test_compound_lookups(strongroom_client):
+    client = strongroom_client
+    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"),
+                    *"index create coded --keys coded/ --field $.code --time-field $.at".split()], check=True)
+    for i, (code, at) in enumerate([("a", "2026-03"), ("a", "2025"), ("b", "2026"), ("a", "2026")]):
+        client.put(f"coded/{i}", f'{{"code":"{code}","at":"{at}"}}')
+    assert [record.key for record in client.find("coded", "a", start="2026-01-01", descending=True)] == [b"coded/0", b"coded/3"]
+    assert [record.key for record in client.find("coded", "b", "2026-01-01T01:00:00+01:00")] == [b"coded/2"]
+    with pytest.raises(errors.Invalid, match="time"):
+        list(client.find("coded", "a", start="yesterday"))
 
 
 def test_a_callback_that_cannot_be_awaited_is_rejected():

@@ -243,7 +243,7 @@ static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessa
             continue;
         }
         /* A member that has installed a snapshot lacks the entries of a failed build. */
-        if (indexes[i].state != STRONGROOM__V1__INDEX_STATUS__STATE__FAILED) {
+        if (indexes[i].failure == STRONGROOM__V1__INDEX_STATUS__FAILURE__NONE) {
             indexes[i].records = sr_entries_count(store, indexes[i].id, SR_ENTRY_INDEXED);
             indexes[i].skipped = sr_entries_count(store, indexes[i].id, SR_ENTRY_SKIPPED);
         }

@@ -34,8 +34,9 @@ void api_redact_index(struct sr_api *api, const struct sr_call *call,
     index->is_redacted = sr_access_withholds(api_access(api), &caller, index->keys);
     if (index->is_redacted) {
         index->records = index->skipped = 0;
-        /* The pointers stay, because the message may own their memory. */
-        index->failed_key.len = index->duplicate_key.len = index->position.len = 0;
+        index->failure = STRONGROOM__V1__INDEX_STATUS__FAILURE__NONE;
+        index->conflict_count = 0;
+        index->n_conflicts = index->position.len = 0;
     }
 }
 

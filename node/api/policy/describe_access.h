@@ -13,7 +13,7 @@ api_handler api_describe_access;
 
 /* Overwrites the password hash @hash with a text that shows only whether there is one. */
 void api_redact_hash(char *hash);
-/* Clears the counts and the keys in @index, which the caller owns, if they are derived from
+/* Clears the counts, the failure, and the keys in @index, a shallow copy, if they are derived from
  * protected records that the client of @call may not read. */
 void api_redact_index(struct sr_api *api, const struct sr_call *call,
                       Strongroom__V1__IndexStatus *index);

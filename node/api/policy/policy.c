@@ -30,9 +30,16 @@ static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
                                                                       : flags | LINEARIZABLE;
 }
 
-/* Removes from @state what the caller may not learn: password hashes, and the keys in indexes. */
+/* Shallow copies of the indexes. Redacting an index that owns its conflicts would leak those. */
+struct index_copies {
+    Strongroom__V1__IndexStatus indexes[SR_INDEXES_MAX];
+    Strongroom__V1__IndexStatus *list[SR_INDEXES_MAX];
+};
+
+/* Removes from @state what the caller may not learn: password hashes, and the keys in indexes.
+ * @state then borrows from @copies. */
 static void redact(struct sr_api *api, const struct sr_call *call,
-                   Strongroom__V1__PolicyState *state)
+                   Strongroom__V1__PolicyState *state, struct index_copies *copies)
 {
     for (size_t i = 0; i < state->n_pending; i++) {
         const Strongroom__V1__PendingAction *action = state->pending[i];
@@ -46,8 +53,11 @@ static void redact(struct sr_api *api, const struct sr_call *call,
         }
     }
     for (size_t i = 0; i < state->n_indexes; i++) {
-        api_redact_index(api, call, state->indexes[i]);
+        copies->indexes[i] = *state->indexes[i];
+        copies->list[i] = &copies->indexes[i];
+        api_redact_index(api, call, copies->list[i]);
     }
+    state->indexes = copies->list;
 }
 
 static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -56,7 +66,8 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     (void)message;
     SR_SHARED const Strongroom__V1__PolicyState *current = sr_store_policy(api->env->store);
     SR_SHARED Strongroom__V1__PolicyState *state = sr_shared_copy(&current->base);
-    redact(api, call, state);
+    struct index_copies copies;
+    redact(api, call, state, &copies);
     response.state = state;
     response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
     SR_SHARED const Strongroom__V1__DictionaryState *stored =

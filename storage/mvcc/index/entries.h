@@ -24,14 +24,17 @@
 #include "storage/mvcc/memtable/memtable.h"
 
 /* A name begins with the ID of its index, from 1 on, and one of these. The first two mark whether
- * the index has found a value in the record, so that the counts can be corrected when the record
- * changes. The hash in a shared entry keeps records with equal values apart. */
+ * the index has found all its fields in the record, so that the counts can be corrected when the
+ * record changes. The hash in a shared entry keeps records with equal values apart. */
 enum sr_entry_kind {
     SR_ENTRY_INDEXED, /* these two appear only in lists, and are counted */
     SR_ENTRY_SKIPPED,
     SR_ENTRY_UNIQUE, /* followed by the indexed value, so two records would collide */
     SR_ENTRY_SHARED, /* followed by the value and the hash of the record's key */
     SR_ENTRY_SCOPED, /* followed by the hash of a key prefix, for lookups below it */
+    /* Like a shared entry, of a unique index whose build has failed and is listing the duplicates.
+     * It has a kind of its own, because only some members have the build's earlier entries. */
+    SR_ENTRY_CANDIDATE,
 };
 
 #define SR_ENTRY_HASH_BYTES 16

@@ -18,6 +18,7 @@
 #include "proto/pending_action.h"
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_table.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/users_lists.h"
 #include "storage/state/pending/validate.h"
@@ -456,11 +457,8 @@ static void list_index(const void *state, void *message, struct sr_buf *out)
 {
     (void)state;
     const Strongroom__V1__IndexStatus *from = message;
-    Strongroom__V1__IndexStatus index = STRONGROOM__V1__INDEX_STATUS__INIT;
-    index.name = from->name;
-    index.keys = from->keys;
-    index.field = from->field;
-    index.unique = from->unique;
+    const Strongroom__V1__IndexCreateRequest definition = sr_index_definition_of(from);
+    Strongroom__V1__IndexStatus index = sr_index_defined(&definition);
     index.state = from->state;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(INDEX, index, &index);
     sr_control_list_value(&value, out);

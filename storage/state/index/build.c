@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creates, builds, and drops indexes, which find records by a field of their JSON values. Only the
+ * Creates, builds, and drops indexes, which find records by fields of their JSON values. Only the
  * definitions are replicated, as part of the policy record. Each node derives the entries itself
  * (decision 0173).
  *
@@ -10,6 +10,11 @@
  *
  * To refresh a record is to derive its entries for the indexes that cover it. An index that is
  * being dropped covers nothing, so the same scan removes its entries.
+ *
+ * A build that meets a conflict cannot just continue. Two records would compete for one entry, and
+ * its owner would depend on the order of past writes. A member that derives its entries from a
+ * snapshot would then list other conflicts than the rest. So the build starts again, with entries
+ * that cannot collide, and that second scan lists the conflicts (decision 0245).
  */
 #include "storage/state/index/build.h"
 
@@ -21,31 +26,30 @@
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/core/context.h"
+#include "storage/state/index/conflicts.h"
 #include "storage/state/index/extract.h"
 #include "storage/state/index/update.h"
 #include "storage/state/policy/policy_state.h"
 
-#define BUILDING STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
-#define DROPPING STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING
-
-/* A failed index names the offending keys. They are truncated, because they are stored in the
- * policy record, which each change rewrites in full. */
-#define REPORTED_KEY_BYTES_MAX 256
+#define BUILDING      STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
+#define DROPPING      STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING
+#define FAILURE(name) STRONGROOM__V1__INDEX_STATUS__FAILURE__##name
 
 /* Other threads read the current policy record, so the editor changes copies of the definitions.
  * `list` has them in order of creation. IDs start at 1, because 0 means no index.
  *
- * `by_id` holds the copies, so that a conflict, which has only an ID, finds its index. `reported`
+ * `by_id` holds the copies, so that a conflict, which has only an ID, finds its index. `conflicts`
  * and `position` hold the keys to which the definitions point, because a scan's own keys are gone
- * before the state is installed. */
+ * before the state is installed. `fields` does the same for the fields of new indexes. */
 struct sr_index_editor {
     struct sr_store *store;
     Strongroom__V1__PolicyState *state;
     Strongroom__V1__IndexStatus *list[SR_INDEXES_MAX];
     Strongroom__V1__IndexStatus by_id[SR_INDEXES_MAX + 1];
-    uint8_t reported[SR_INDEXES_MAX + 1][2][REPORTED_KEY_BYTES_MAX];
+    struct sr_index_fields fields[SR_INDEXES_MAX + 1];
+    struct sr_conflict_list *conflicts;
     struct sr_buf position;
-    bool has_failure;
+    bool has_failure; /* an index has met its first conflict */
 };
 
 Strongroom__V1__IndexStatus *sr_index_named(const Strongroom__V1__PolicyState *state,
@@ -71,7 +75,8 @@ Strongroom__V1__IndexStatus *sr_index_unfinished(const Strongroom__V1__PolicySta
         Strongroom__V1__IndexStatus *index = state->indexes[i];
         if (index->state == DROPPING && (dropping == NULL || index->position.len > 0)) {
             dropping = index;
-        } else if (index->state == BUILDING && building == NULL && has_space) {
+        } else if (index->state == BUILDING && has_space &&
+                   (building == NULL || index->position.len > 0)) {
             building = index;
         }
     }
@@ -98,6 +103,7 @@ void sr_index_editor_free(struct sr_index_editor *editor)
 {
     if (editor != NULL) {
         sr_buf_wipe(&editor->position);
+        sr_conflict_list_free(editor->conflicts);
         sr_free(editor);
     }
 }
@@ -105,14 +111,21 @@ void sr_index_editor_free(struct sr_index_editor *editor)
 static enum sr_api_error define_index(struct sr_index_editor *editor,
                                       const Strongroom__V1__IndexCreateRequest *request)
 {
-    const Strongroom__V1__IndexStatus *old = sr_index_named(editor->state, request->name);
+    if (sr_index_definition_check(request, NULL) != SR_OK) {
+        return SR_API_INDEX_INVALID;
+    }
+    Strongroom__V1__IndexStatus *old = sr_index_named(editor->state, request->name);
     /* Repeating a definition succeeds, so that a policy file can be applied again. That excludes an
      * index that is being dropped, because the client would rely on one that is about to
      * disappear. */
     if (old != NULL) {
-        bool is_same = strcmp(old->keys, request->keys) == 0 &&
-                       strcmp(old->field, request->field) == 0 && old->unique == request->unique;
-        return is_same && old->state != DROPPING ? SR_API_NONE : SR_API_INDEX_EXISTS;
+        const Strongroom__V1__IndexCreateRequest existing = sr_index_definition_of(old);
+        if (!sr_index_definitions_equal(&existing, request) || old->state == DROPPING) {
+            return SR_API_INDEX_EXISTS;
+        }
+        /* The consent counts as long as the build has not ended. */
+        old->allow_empty = old->allow_empty || (old->state == BUILDING && request->allow_empty);
+        return SR_API_NONE;
     }
     if (editor->state->n_indexes == SR_INDEXES_MAX) {
         return SR_API_TOO_MANY_INDEXES;
@@ -124,16 +137,15 @@ static enum sr_api_error define_index(struct sr_index_editor *editor,
         index++;
     }
     /* The default state is BUILDING, with an empty position, so the index covers no key yet. */
-    strongroom__v1__index_status__init(index);
+    *index = sr_index_defined(request);
     index->id = (uint32_t)(index - editor->by_id);
-    index->name = request->name;
-    index->keys = request->keys;
-    index->field = request->field;
-    index->unique = request->unique;
+    struct sr_index_fields *fields = &editor->fields[index->id];
+    for (size_t i = 0; i < request->n_fields; i++) {
+        *sr_index_fields_add(fields) = *request->fields[i];
+    }
+    index->fields = fields->list;
     editor->list[editor->state->n_indexes++] = index;
-    /* An invalid index stays in the list. The caller discards the state then, or has used
-     * sr_indexes_check before. */
-    return sr_index_is_valid(index) ? SR_API_NONE : SR_API_INDEX_INVALID;
+    return SR_API_NONE;
 }
 
 enum sr_api_error sr_index_create(struct sr_index_editor *editor,
@@ -171,7 +183,7 @@ static void enter_state(Strongroom__V1__IndexStatus *index,
                         Strongroom__V1__IndexStatus__State state)
 {
     index->state = state;
-    index->position = index->failed_key = index->duplicate_key = (ProtobufCBinaryData){0};
+    index->position = (ProtobufCBinaryData){0};
 }
 
 enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name)
@@ -180,6 +192,9 @@ enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name
     /* A repeated drop must not reset the position of the scan that is removing the entries. */
     if (index != NULL && index->state != DROPPING) {
         enter_state(index, DROPPING);
+        index->failure = FAILURE(NONE);
+        index->n_conflicts = 0;
+        index->conflict_count = 0;
     }
     return index != NULL ? SR_API_NONE : SR_API_INDEX_NOT_FOUND;
 }
@@ -196,32 +211,15 @@ static void remove_index(Strongroom__V1__PolicyState *state,
     state->n_indexes = kept;
 }
 
-static ProtobufCBinaryData report_key(uint8_t *out, struct sr_bytes key)
-{
-    size_t size = key.size < REPORTED_KEY_BYTES_MAX ? key.size : REPORTED_KEY_BYTES_MAX;
-    return (ProtobufCBinaryData){size, size > 0 ? memcpy(out, key.data, size) : NULL};
-}
-
-/* Whether the key @reported, which may be truncated, can have the prefix @subject. A false match
- * only loses the details of a failure, whereas a missed one would keep an erased person's key. */
-static bool is_below(ProtobufCBinaryData reported, struct sr_bytes subject)
-{
-    size_t size = subject.size < REPORTED_KEY_BYTES_MAX ? subject.size : REPORTED_KEY_BYTES_MAX;
-    return reported.len >= size && memcmp(reported.data, subject.data, size) == 0;
-}
-
-/* A failure states that two records have the same value. After one person's erasure, the other
- * record would still reveal that value, so both keys are removed. The index stays failed. */
 int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *old =
         sr_system_record_current(store, SR_SYSTEM_POLICY);
     SR_SHARED Strongroom__V1__PolicyState *next = NULL;
     for (size_t i = 0; i < old->n_indexes; i++) {
-        const Strongroom__V1__IndexStatus *index = old->indexes[i];
-        if (is_below(index->failed_key, subject) || is_below(index->duplicate_key, subject)) {
+        if (sr_conflicts_name(old->indexes[i], subject)) {
             next = next != NULL ? next : sr_shared_copy(&old->base);
-            enter_state(next->indexes[i], index->state);
+            sr_conflicts_forget(next->indexes[i], subject);
         }
     }
     return next != NULL ? sr_policy_state_install(store, *next, err) : SR_OK;
@@ -229,32 +227,38 @@ int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr
 
 /* ---- Scanning the records ---- */
 
-/* Each index that conflicts with the record fails, and so no longer covers it. All indexes share
- * one limit on a record's entries. But they are built from the oldest, and extracted in that order,
- * so a build that exceeds it fails only its own index. The loop then tries again, because the
- * record still needs its entries in the others. The failed index's earlier entries stay until their
- * records change or it is dropped. */
-static int refresh(struct sr_index_editor *editor, struct sr_bytes key,
-                   const struct sr_version *version, struct sr_work *work, struct sr_err *err)
+static void conflict_close(struct sr_index_conflict *conflict)
+{
+    sr_buf_wipe(&conflict->duplicate);
+}
+
+/* Refreshes a record for the scan of @scanned, or with NULL for a rebuild.
+ *
+ * An index that meets its first conflict returns to the start, and so no longer covers the record.
+ * All indexes share the limits on a record's entries. But they are built from the oldest, and
+ * extracted in that order, so a build that exceeds them fails only its own index. The loop then
+ * tries again, because the record still needs its entries in the others. A failed index's entries
+ * stay until their records change or it is dropped. */
+static int refresh(struct sr_index_editor *editor, const Strongroom__V1__IndexStatus *scanned,
+                   struct sr_bytes key, const struct sr_version *version, struct sr_work *work,
+                   struct sr_err *err)
 {
     for (;;) {
-        struct sr_index_conflict conflict;
+        SR_AUTO(conflict_close) struct sr_index_conflict conflict = {0};
         SR_TRY(sr_index_refresh(editor->store->writer, editor->state, key, version, work, &conflict,
                                 err));
-        if (conflict.id == 0) {
+        Strongroom__V1__IndexStatus *index = &editor->by_id[conflict.id];
+        /* A drop or a rebuild also passes records whose conflicts have been counted already. */
+        if (conflict.is_stored && index == scanned) {
+            sr_conflicts_add(&editor->conflicts, editor->state, index, key, conflict.cause,
+                             sr_buf_bytes(&conflict.duplicate));
+        }
+        if (conflict.id == 0 || conflict.is_stored) {
             return SR_OK;
         }
-        Strongroom__V1__IndexStatus *index = &editor->by_id[conflict.id];
-        enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__FAILED);
-        index->failed_key = report_key(editor->reported[index->id][0], key);
-        index->duplicate_key =
-            report_key(editor->reported[index->id][1], sr_buf_bytes(&conflict.duplicate));
-        sr_buf_wipe(&conflict.duplicate);
+        enter_state(index, BUILDING);
+        index->failure = FAILURE(CONFLICTS);
         editor->has_failure = true;
-        /* The keys are not logged, because they can name people, and an erasure does not reach the
-         * log. */
-        sr_log(SR_LOG_WARN, "index", "an index has failed; `strongroom index list` shows why",
-               "index=%s", index->name);
     }
 }
 
@@ -263,7 +267,7 @@ static int refresh_some(struct sr_index_editor *editor, struct sr_scan *scan,
 {
     /* Starting a scan has a fixed cost, which could otherwise use up a small step. */
     struct sr_work work = {.left = SR_SCAN_COST + cost};
-    /* A build ends at its failure. A rebuild of all indexes continues, because the others still
+    /* A step ends at a first conflict. A rebuild of all indexes continues, because the others still
      * need their entries. */
     while (index == NULL || !editor->has_failure) {
         struct sr_bytes key;
@@ -273,14 +277,15 @@ static int refresh_some(struct sr_index_editor *editor, struct sr_scan *scan,
             index->position = sr_binary_from(key); /* so that a build covers it */
         }
         if (index == NULL || sr_index_matches(index, key)) {
-            SR_TRY(refresh(editor, key, &version, &work, err));
+            SR_TRY(refresh(editor, index, key, &version, &work, err));
         }
     }
     return SR_OK;
 }
 
 /* Refreshes the records of @index, or all with NULL, after editor->position, and advances that.
- * SR_AGAIN: there are more. SR_NOT_FOUND: these were the last. SR_OK: @index has failed. */
+ * SR_AGAIN: there are more. SR_NOT_FOUND: these were the last. SR_OK: an index has met its first
+ * conflict. */
 static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus *index, size_t cost,
                     struct sr_err *err)
 {
@@ -307,6 +312,27 @@ static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus 
     return status;
 }
 
+/* A misspelled path is valid, and would give a unique index that enforces nothing. The counts
+ * reveal that. They are the same on all members, because the index now covers all of its keys, and
+ * they include the records that were written behind the scan. */
+static void finish_build(const struct sr_store *store, Strongroom__V1__IndexStatus *index)
+{
+    if (index->failure == FAILURE(NONE) && !index->allow_empty &&
+        sr_entries_count(store, index->id, SR_ENTRY_INDEXED) == 0 &&
+        sr_entries_count(store, index->id, SR_ENTRY_SKIPPED) > 0) {
+        index->failure = FAILURE(EMPTY);
+    }
+    if (index->failure == FAILURE(NONE)) {
+        enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+        return;
+    }
+    enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__FAILED);
+    /* The keys are not logged, because they can name people, and an erasure does not reach the
+     * log. */
+    sr_log(SR_LOG_WARN, "index", "an index has failed; `strongroom index list` shows why",
+           "index=%s", index->name);
+}
+
 int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err *err)
 {
     const struct sr_system_record *cluster = editor->store->system_records[SR_SYSTEM_MEMBERSHIP];
@@ -320,13 +346,13 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
     sr_buf_append(&editor->position, index->position.data, index->position.len);
     int status = run_step(editor, index, cost, err);
     /* The position still points into the closed scan, and must be replaced by the copy. An index
-     * that has failed has none. Neither has one whose first step passed only deleted keys, but with
-     * SR_AGAIN that progress must be kept. */
+     * that starts again has none. Neither has one whose first step passed only deleted keys, but
+     * with SR_AGAIN that progress must be kept. */
     if (index->position.len > 0 || status == SR_AGAIN) {
         index->position = sr_binary_from(sr_buf_bytes(&editor->position));
     }
     if (status == SR_NOT_FOUND && index->state == BUILDING) {
-        enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+        finish_build(editor->store, index);
     } else if (status == SR_NOT_FOUND) {
         remove_index(editor->state, index);
     }
@@ -356,7 +382,7 @@ int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
         SR_TRY(status == SR_AGAIN || status == SR_NOT_FOUND ? sr_store_flush_if_full(store, err)
                                                             : status);
     }
-    /* A restore creates a new cluster, which can start with a failed index. A member that did so
+    /* A restore creates a new cluster, whose leader can list the conflicts. A member that did so
      * after a snapshot would diverge from the others, which have indexed the same records. */
     if (editor->has_failure && !is_restore) {
         return sr_err_set(err, SR_CORRUPT, "the records violate an index");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creates, builds, and drops indexes, which find records by a field of their JSON values. Their
+ * Creates, builds, and drops indexes, which find records by fields of their JSON values. Their
  * definitions are part of the replicated policy record. Each node derives the entries itself, so
  * those are in no snapshot or backup, where their values would outlive an erasure (decision 0173).
  *
@@ -10,8 +10,11 @@
  * interrupt a build.
  *
  * A single command would block all other writes for too long. The steps pass through the log
- * because an index can reject a put, so all members must agree on how far it is built. A build
- * fails at a record that has a duplicate in a unique index, or a value that cannot be indexed.
+ * because an index can reject a put, so all members must agree on how far it is built.
+ *
+ * A build fails if a record has a duplicate in a unique index, or a value that cannot be indexed.
+ * It then scans the records a second time to list all such conflicts, and stays BUILDING until that
+ * ends. Without allow_empty, it also fails if there are records, and none has all fields.
  */
 #ifndef SR_STORAGE_STATE_INDEX_BUILD_H
 #define SR_STORAGE_STATE_INDEX_BUILD_H
@@ -41,9 +44,9 @@ SR_DEFINE_AUTO_PTR(sr_index_editor_free, struct sr_index_editor *);
 
 /* Adds an index in the state BUILDING, or does nothing if the same one exists, even if it has
  * failed. One that is being dropped is INDEX_EXISTS, because it is about to disappear. The state
- * also borrows from @request. After INDEX_INVALID, INDEX_EXISTS, or TOO_MANY_INDEXES, discard the
- * state, which may already list the invalid index. A repetition succeeds so that a client can retry
- * its request. */
+ * also borrows the texts and the arrays of paths in @request. After INDEX_INVALID, INDEX_EXISTS,
+ * or TOO_MANY_INDEXES, it is unchanged. A repetition succeeds so that a client can retry its
+ * request. */
 enum sr_api_error sr_index_create(struct sr_index_editor *editor,
                                   const Strongroom__V1__IndexCreateRequest *request);
 /* Returns the first error that creating the @count @requests in @state would have. Changes nothing.
@@ -66,18 +69,17 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
 
 /* Derives all entries of a state that came from a snapshot or a backup, and flushes them. It may be
  * repeated after a crash or SR_NO_SPACE, because it replaces each record's entries instead of
- * adding to them. An index that conflicts with the records becomes FAILED with @is_restore, and is
- * SR_CORRUPT otherwise. SR_CLOSED if the optional @proceed, which gets the approximate bytes of
- * each step, returns false. That lets the caller throttle or cancel a long rebuild.
+ * adding to them. An index that conflicts with the records starts to list them with @is_restore,
+ * and is SR_CORRUPT otherwise. SR_CLOSED if the optional @proceed, which gets the approximate bytes
+ * of each step, returns false. That lets the caller throttle or cancel a long rebuild.
  *
  * A conflict is tolerated only in a restore because that starts a new cluster, whereas a member
  * that changed a definition on its own would diverge from the others. */
 int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
                        bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err);
-/* A failed index reports the key of the offending record, and that of its duplicate. This removes
- * both from each failure that names a record of the erased @subject (a person's key prefix). The
- * duplicate would otherwise reveal the erased value. The apply thread calls this too. Fails only if
- * the store fails. */
+/* Removes each conflict that names a record of the erased @subject (a person's key prefix). Its
+ * other record would otherwise reveal the erased value. The apply thread calls this too. Fails only
+ * if the store fails. */
 int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err);
 
 #endif

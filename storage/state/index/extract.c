@@ -1,35 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Derives the index entries of a record. An index has a key pattern, in which a star is one
- * segment, and a path to a field of the JSON value. Each string or number at that path gets an
- * entry, whose name is the index's ID, a kind, and the encoded value
- * (docs/formats/index-entries.md). Names are compared as bytes, so the encoding preserves the order
- * of values, except among strings that share their first SR_INDEX_ORDERED_BYTES.
+ * segment, and fields, whose values in the record form tuples (tuples.h). Each tuple gets an entry,
+ * whose name is the index's ID, a kind, and the encoded tuple (docs/formats/index-entries.md).
  *
- * A scope is the prefix of a key up to a starred segment, such as one person's records. A value
+ * A scope is the prefix of a key up to a starred segment, such as one person's records. A tuple
  * gets one more entry for each scope, so that a lookup within it need not pass the entries of all
  * others.
+ *
+ * A name ends with the hash of the record's key, unless the index allows only one record with that
+ * tuple in that scope. The widest such name is the tuple's *claim*, on which two records collide.
  *
  * Each member derives the entries itself, and an index can reject a put. So the result must depend
  * only on the arguments. Names contain parts of values, which is why their buffers are wiped.
  */
 #include "storage/state/index/extract.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "base/json/reader.h"
 #include "base/secret.h"
 #include "proto/subject.h"
-#include "storage/policy/index_definition.h"
-
-/* The sign, the 19 digits, and the NUL of a 64-bit integer. */
-#define INTEGER_CHARS 21
-#define DIGITS        "0123456789"
-
-/* A list stores each name's size in one byte. The hashes are of a scope, a long string, and a key.
- * The 4 bytes are the ID, the kind, the type, and the end of a string. */
-_Static_assert(SR_INDEX_ORDERED_BYTES + 3 * SR_ENTRY_HASH_BYTES + 4 < UINT8_MAX, "a name's size");
 
 /* ---- Definitions ---- */
 
@@ -101,118 +90,9 @@ void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus 
         /* A scope can be as long as a key, which would not fit into a name. */
         sr_entry_append_hash(out, scope);
     } else {
-        sr_buf_append_u8(out, index->unique ? SR_ENTRY_UNIQUE : SR_ENTRY_SHARED);
+        bool is_unique = index->unique && index->unique_within[0] == 0;
+        sr_buf_append_u8(out, is_unique ? SR_ENTRY_UNIQUE : SR_ENTRY_SHARED);
     }
-}
-
-/* ---- Values ---- */
-
-/* UTF-8 has no byte 0xff, so adding 1 frees the byte 0 for the end. A string thus sorts before its
- * extensions, whatever follows it in the name. A long string is truncated to bound the name, and
- * its hash keeps it distinct from others with the same start. */
-static void append_string(struct sr_buf *out, struct sr_bytes text)
-{
-    sr_buf_append_u8(out, SR_INDEX_STRING);
-    for (size_t i = 0; i < text.size && i < SR_INDEX_ORDERED_BYTES; i++) {
-        sr_buf_append_u8(out, (uint8_t)(text.data[i] + 1));
-    }
-    /* A truncated string ends with 1, so that it sorts after the string that consists of exactly
-     * these bytes, and a lookup of that one does not find it. */
-    sr_buf_append_u8(out, text.size > SR_INDEX_ORDERED_BYTES);
-    if (text.size > SR_INDEX_ORDERED_BYTES) {
-        sr_entry_append_hash(out, text);
-    }
-}
-
-/* Encodes the nearest double, so that integers and reals sort together, and 1 equals 1.0. The
- * distance from that double follows, because integers beyond 2^53 would otherwise collide. Doubles
- * below 2^63 are at most 1,024 apart, so 16 bits suffice for it. */
-static void append_number(struct sr_buf *out, const json_t *number)
-{
-    const uint64_t sign = UINT64_C(1) << 63;
-    double nearest = json_number_value(number);
-    uint64_t rest = 0;
-    uint64_t bits = 0;
-    if (json_is_integer(number)) {
-        /* The largest integers round to 2^63, whose conversion to int64_t is undefined. */
-        rest = (uint64_t)json_integer_value(number) -
-               (nearest >= 0x1p63 ? sign : (uint64_t)(int64_t)nearest);
-    }
-    memcpy(&bits, &nearest, sizeof(bits));
-    sr_buf_append_u8(out, SR_INDEX_NUMBER);
-    /* Inverting negative doubles, and setting the sign bit of the others, makes them sort as bytes.
-     * It also makes -0 equal to 0. The offset 0x8000 makes negative distances sort before the
-     * others. */
-    sr_buf_append_u64(out, nearest < 0 ? ~bits : bits | sign);
-    sr_buf_append_u16(out, (uint16_t)(rest + 0x8000));
-}
-
-bool sr_index_append_value(struct sr_buf *out, enum sr_index_type type, const char *text)
-{
-    if (type == SR_INDEX_STRING) {
-        append_string(out, sr_bytes_of(text));
-        /* The byte 0xff would be encoded as 0, which marks the end. No JSON string contains it. */
-        return strchr(text, 0xff) == NULL;
-    }
-    /* The parser would also accept JSON that is not a number. */
-    if (text[strspn(text, DIGITS "+-.eE")] != 0) {
-        return false;
-    }
-    json_auto_t *number = json_loads(text, JSON_DECODE_ANY, NULL);
-    /* An integer beyond 64 bits can be parsed only as a real. */
-    if (number == NULL) {
-        number = json_loads(text, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL, NULL);
-    }
-    if (number != NULL) {
-        append_number(out, number);
-    }
-    return number != NULL;
-}
-
-/* False: the encoded @value is neither a 64-bit integer nor a short string. @out must be zeroed. */
-static bool decode_text(struct sr_bytes value, char out[INTEGER_CHARS])
-{
-    if (value.data[0] == SR_INDEX_STRING) {
-        for (size_t i = 1; i + 1 < value.size && i < INTEGER_CHARS; i++) {
-            out[i - 1] = (char)(value.data[i] - 1);
-        }
-        /* The 2 bytes are the type and the end. A string that was truncated above, or that contains
-         * a NUL, must not pass for the number with which it starts. */
-        return strlen(out) + 2 == value.size;
-    }
-    const uint64_t sign = UINT64_C(1) << 63;
-    struct sr_reader number = sr_reader_of(value.data + 1, value.size - 1);
-    uint64_t bits = sr_read_u64(&number);
-    double nearest = 0;
-    bits = (bits & sign) != 0 ? bits & ~sign : ~bits;
-    memcpy(&nearest, &bits, sizeof(bits));
-    /* Converting a larger magnitude is undefined. 2^63 itself passes, because the largest integers
-     * round to it. */
-    if (nearest < -0x1p63 || nearest > 0x1p63) {
-        return false;
-    }
-    uint64_t whole = nearest >= 0x1p63 ? sign : (uint64_t)(int64_t)nearest;
-    int64_t integer = (int64_t)(whole + sr_read_u16(&number) - 0x8000);
-    (void)snprintf(out, INTEGER_CHARS, "%lld", (long long)integer);
-    /* The conversion has dropped any fraction, and 1.5 must not become "1". */
-    return (double)integer == nearest;
-}
-
-/* A lookup of 1 also finds "1", so a unique index must treat the two as one value. */
-bool sr_index_append_equivalent(struct sr_buf *out, struct sr_bytes value)
-{
-    char text[INTEGER_CHARS] = {0};
-    char decimal[INTEGER_CHARS] = {0};
-    SR_AUTO_WIPE(text);
-    SR_AUTO_WIPE(decimal);
-    if (!decode_text(value, text)) {
-        return false;
-    }
-    /* Only the canonical digits count. The round trip excludes "01", "+1", and an overflow. */
-    (void)snprintf(decimal, sizeof(decimal), "%lld", strtoll(text, NULL, 10));
-    return strcmp(text, decimal) == 0 &&
-           sr_index_append_value(
-               out, value.data[0] == SR_INDEX_STRING ? SR_INDEX_NUMBER : SR_INDEX_STRING, text);
 }
 
 /* ---- Records ---- */
@@ -220,106 +100,155 @@ bool sr_index_append_equivalent(struct sr_buf *out, struct sr_bytes value)
 struct extraction {
     const Strongroom__V1__IndexStatus *index;
     struct sr_bytes key;
-    struct sr_buf *list;
-    /* The record has an integer beyond 64 bits, so all of its numbers were parsed as doubles. */
-    bool is_rounded;
-    size_t entries; /* in all indexes so far, including repeated ones */
+    struct sr_bytes unique_scope; /* empty: the entire index */
+    struct sr_index_names *names;
+    struct sr_index_tuples *tuples;
+    struct sr_index_document document;
+    bool is_malformed;
+    size_t entries;     /* in all indexes so far */
+    struct sr_buf name; /* the one that is being built */
 };
 
-static void add_name(struct extraction *extraction, struct sr_bytes scope, const json_t *value)
+static void add_to_list(struct sr_buf *list, struct sr_bytes name)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
-    /* The buffer must not grow later, which could leave a copy of the value in freed memory. */
-    sr_buf_reserve(&name, UINT8_MAX);
-    sr_index_append_head(&name, extraction->index, scope);
-    if (json_is_string(value)) {
-        append_string(&name, sr_json_utf8(value));
-    } else {
-        append_number(&name, value);
-    }
-    /* Records with the same value need different names, unless the index must detect them. */
-    if (!extraction->index->unique) {
-        sr_entry_append_hash(&name, extraction->key);
-    }
-    /* An array can repeat a value. That gets one entry, but counts each time, to bound the work. */
-    if (!sr_entry_list_has(sr_buf_bytes(extraction->list), sr_buf_bytes(&name))) {
-        sr_buf_reserve_wiping(extraction->list, 1 + name.size);
-        sr_buf_append_u8(extraction->list, (uint8_t)name.size);
-        sr_buf_append(extraction->list, name.data, name.size);
-    }
-    extraction->entries++;
+    sr_buf_reserve_wiping(list, 1 + name.size);
+    sr_buf_append_u8(list, (uint8_t)name.size);
+    sr_buf_append(list, name.data, name.size);
 }
 
-/* Returns false if the record cannot be indexed. A missing field or another type is only skipped,
- * because a lookup can request only strings and numbers. */
-static bool add_value(struct extraction *extraction, const json_t *value)
+/* Claims the current name, continued by each spelling of @rest. One lookup finds both 1 and "1", so
+ * a record with either claims both, in each field. */
+static void add_claims(struct extraction *extraction, struct sr_bytes rest)
 {
-    if (!json_is_string(value) && !json_is_number(value)) {
-        return true;
+    struct sr_buf *name = &extraction->name;
+    if (rest.size == 0) {
+        add_to_list(&extraction->names->claims, sr_buf_bytes(name));
+        return;
     }
-    struct sr_bytes scope = extraction->key;
-    /* Dropping the final slash of a scope yields the next wider one. The last entry has no
-     * scope. */
-    for (; (scope = scope_of(extraction->index->keys, scope)).size > 0; scope.size--) {
-        add_name(extraction, scope, value);
+    size_t size = name->size;
+    struct sr_bytes value = sr_index_take_value(&rest, sr_index_ordered_bytes(extraction->index));
+    sr_buf_append(name, value.data, value.size);
+    add_claims(extraction, rest);
+    name->size = size;
+    if (sr_index_append_equivalent(name, value)) {
+        add_claims(extraction, rest);
     }
-    add_name(extraction, scope, value);
-    /* From 2^53 on, a rounded number may differ from the one in the record. A lookup would then
-     * miss the record, and a unique index would compare the wrong value. The limit on entries
-     * bounds the work and the space that one record can take. */
-    double real = json_real_value(value);
-    return extraction->entries <= SR_INDEX_ENTRIES_MAX &&
-           (!extraction->is_rounded || (real > -0x1p53 && real < 0x1p53));
+    name->size = size;
 }
 
-/* Adds the values at @path below @node, which may be NULL. Jansson's getters return NULL or 0 for a
- * node of another type, which thus counts as a missing field. The path bounds the recursion. Its
- * syntax was validated when the index was defined. */
-static bool follow(struct extraction *extraction, const json_t *node, const char *path)
+/* Completes the current name, which is a head, and adds it to the record's list. */
+static void add_name(struct extraction *extraction, struct sr_bytes tuple, bool is_unique)
 {
-    if (node == NULL || *path == 0) {
-        return add_value(extraction, node);
+    sr_buf_append(&extraction->name, tuple.data, tuple.size);
+    /* Records with the same tuple need different names, unless the index must detect them. */
+    if (!is_unique) {
+        sr_entry_append_hash(&extraction->name, extraction->key);
     }
-    if (*path != '[') {
-        path += *path == '.';
-        size_t size = strcspn(path, ".[");
-        return follow(extraction, json_object_getn(node, path, size), path + size);
-    }
-    const char *rest = strchr(path, ']') + 1;
-    if (path[1] != '*') {
-        return follow(extraction, json_array_get(node, strtoul(path + 1, NULL, 10)), rest);
-    }
-    for (size_t i = 0; i < json_array_size(node); i++) {
-        if (!follow(extraction, json_array_get(node, i), rest)) {
-            return false;
+    add_to_list(&extraction->names->list, sr_buf_bytes(&extraction->name));
+}
+
+/* Adds an entry for each scope of the key, and one for the entire index. */
+static void add_entries(struct extraction *extraction, struct sr_bytes tuple, bool must_be_unique)
+{
+    /* Dropping the final slash of a scope yields the next wider one. */
+    for (struct sr_bytes scope = extraction->key;; scope.size--) {
+        scope = scope_of(extraction->index->keys, scope);
+        sr_buf_clear(&extraction->name);
+        sr_index_append_head(&extraction->name, extraction->index, scope);
+        /* Narrower scopes need no claim, because each of their tuples also has this entry. */
+        if (must_be_unique && scope.size == extraction->unique_scope.size) {
+            add_claims(extraction, tuple);
+        }
+        add_name(extraction, tuple, must_be_unique && scope.size >= extraction->unique_scope.size);
+        if (scope.size == 0) {
+            return;
         }
     }
-    return true;
 }
 
-unsigned sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t count,
-                          struct sr_bytes key, struct sr_bytes value, struct sr_buf *list)
+/* Adds the one entry by which a failed build finds the other records with @tuple. */
+static void add_candidate(struct extraction *extraction, struct sr_bytes tuple)
 {
-    struct extraction extraction = {.key = key, .list = list};
-    json_auto_t *root = NULL;
-    /* Skipping malformed JSON would let a record escape a unique index. A value that does not begin
-     * like a JSON object passes, with a NULL root. */
-    if (count > 0 && !sr_json_parse_record(value, &root, &extraction.is_rounded)) {
-        /* The value is unusable for all of the indexes, so the first one stands for them. */
-        return indexes[0]->id;
+    sr_buf_clear(&extraction->name);
+    sr_buf_append_u8(&extraction->name, (uint8_t)extraction->index->id);
+    sr_buf_append_u8(&extraction->name, SR_ENTRY_CANDIDATE);
+    sr_entry_append_hash(&extraction->name, extraction->unique_scope);
+    add_claims(extraction, tuple);
+    add_name(extraction, tuple, false);
+}
+
+static size_t entries_per_tuple(const Strongroom__V1__IndexStatus *index)
+{
+    size_t count = 1;
+    for (const char *at = index->keys; (at = strstr(at, "*/")) != NULL; at++) {
+        count++;
     }
-    for (size_t i = 0; i < count; i++) {
-        size_t before = list->size;
+    return count;
+}
+
+/* Adds the record's names in the current index. After an error, it has added none. */
+static Strongroom__V1__IndexConflict__Cause add_index(struct extraction *extraction)
+{
+    const Strongroom__V1__IndexStatus *index = extraction->index;
+    const struct sr_index_tuples *tuples = extraction->tuples;
+    /* Skipping malformed JSON would let a record escape a unique index. */
+    if (extraction->is_malformed) {
+        return SR_INDEX_CAUSE(INVALID_JSON);
+    }
+    size_t each = entries_per_tuple(index);
+    Strongroom__V1__IndexConflict__Cause cause = sr_index_find_tuples(
+        index, &extraction->document, (SR_INDEX_ENTRIES_MAX - extraction->entries) / each,
+        extraction->tuples);
+    if (cause != SR_INDEX_CAUSE(NONE)) {
+        return cause;
+    }
+    extraction->entries += tuples->count * each;
+    extraction->unique_scope = scope_of(index->unique_within, extraction->key);
+    bool has_all_fields = false;
+    for (size_t i = 0; i < tuples->count; i++) {
+        /* As with NULL in SQL, a missing value equals no other. */
+        bool must_be_unique = index->unique && tuples->list[i].is_complete;
+        has_all_fields = has_all_fields || tuples->list[i].is_complete;
+        if (!sr_index_lists_conflicts(index)) {
+            add_entries(extraction, sr_index_tuple_at(tuples, i), must_be_unique);
+        } else if (must_be_unique) {
+            add_candidate(extraction, sr_index_tuple_at(tuples, i));
+        }
+    }
+    /* This name of two bytes is no entry. It lets the store count indexed and skipped records,
+     * which shows an operator how many lack a field. */
+    const uint8_t mark[] = {(uint8_t)index->id,
+                            has_all_fields ? SR_ENTRY_INDEXED : SR_ENTRY_SKIPPED};
+    add_to_list(&extraction->names->list, (struct sr_bytes){mark, sizeof(mark)});
+    return SR_INDEX_CAUSE(NONE);
+}
+
+void sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t count,
+                      struct sr_bytes key, struct sr_bytes value, struct sr_index_names *ret)
+{
+    if (count == 0) {
+        return;
+    }
+    struct sr_index_tuples tuples; /* its list needs no initial value */
+    tuples.bytes = (struct sr_buf){0};
+    struct extraction extraction = {.key = key, .names = ret, .tuples = &tuples};
+    extraction.is_malformed =
+        !sr_json_parse_record(value, &extraction.document.root, &extraction.document.is_rounded);
+    /* The buffer must not grow later, which could leave a copy of a value in freed memory. */
+    sr_buf_reserve(&extraction.name, UINT8_MAX);
+    for (size_t i = 0; i < count && ret->cause == SR_INDEX_CAUSE(NONE); i++) {
         extraction.index = indexes[i];
-        if (!follow(&extraction, root, indexes[i]->field)) {
-            return indexes[i]->id;
-        }
-        /* This name of two bytes is no entry. It lets the store count indexed and skipped records,
-         * which shows an operator how many the index cannot find. The leading 2 is its size. */
-        const uint8_t mark[] = {2, (uint8_t)indexes[i]->id,
-                                list->size > before ? SR_ENTRY_INDEXED : SR_ENTRY_SKIPPED};
-        sr_buf_reserve_wiping(list, sizeof(mark));
-        sr_buf_append(list, mark, sizeof(mark));
+        ret->cause = add_index(&extraction);
+        ret->failed = ret->cause != SR_INDEX_CAUSE(NONE) ? indexes[i] : NULL;
     }
-    return 0;
+    ret->steps = extraction.document.steps;
+    json_decref(extraction.document.root);
+    sr_buf_wipe(&extraction.name);
+    sr_buf_wipe(&tuples.bytes);
+}
+
+void sr_index_names_close(struct sr_index_names *names)
+{
+    sr_buf_wipe(&names->list);
+    sr_buf_wipe(&names->claims);
 }

@@ -3,8 +3,8 @@
  * Derives the names of a record's index entries from its key and its JSON value
  * (docs/formats/index-entries.md). The result depends on nothing else. Thread-safe.
  *
- * An index finds records by a field of their values. The name of an entry is a head, which
- * identifies the index, followed by the encoded value. Puts and lookups both build names here, so
+ * An index finds records by fields of their values. The name of an entry is a head, which
+ * identifies the index, followed by the encoded values. Puts and lookups both build heads here, so
  * that they agree. Each member derives the entries itself, and an index can reject a put, so any
  * other input would make the members diverge.
  */
@@ -13,9 +13,15 @@
 
 #include "proto/index.pb-c.h"
 #include "storage/mvcc/index/entries.h"
+#include "storage/state/index/tuples.h"
 
-/* The first byte of an encoded value. It is stored, and makes numbers sort before strings. */
-enum sr_index_type { SR_INDEX_NUMBER = 1, SR_INDEX_STRING };
+/* Whether the build of @index has failed, and is scanning the records again to list all conflicts
+ * (build.h). Such an index rejects nothing, and has only entries of the kind CANDIDATE. */
+static inline bool sr_index_lists_conflicts(const Strongroom__V1__IndexStatus *index)
+{
+    return index->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING &&
+           index->failure == STRONGROOM__V1__INDEX_STATUS__FAILURE__CONFLICTS;
+}
 
 /* Whether @key matches the pattern of @index, whatever the state of the index, because even a
  * failed one may have entries to remove. A star is one segment, and a final slash matches all keys
@@ -36,31 +42,32 @@ struct sr_interval sr_index_interval(const Strongroom__V1__IndexStatus *index,
  * index. */
 void sr_index_append_head(struct sr_buf *out, const Strongroom__V1__IndexStatus *index,
                           struct sr_bytes prefix);
-/* Appends @text as a value of @type. Encoded values sort as bytes, but strings only by their first
- * SR_INDEX_ORDERED_BYTES. None is a prefix of another, so the entries of one value are adjacent,
- * whatever follows the value in their names. False: @text is no such value, and @out must not be
- * used.
- *
- * A lookup has only text, so it calls this once for each type. Longer strings end in a hash, which
- * keeps a name within 255 bytes. */
-bool sr_index_append_value(struct sr_buf *out, enum sr_index_type type, const char *text);
-/* If the encoded @value is a 64-bit integer, appends the string of its digits, and vice versa.
- * Otherwise returns false, as it does for other spellings such as "01". A lookup of 1 also finds
- * "1", so a unique index must check both. */
-bool sr_index_append_equivalent(struct sr_buf *out, struct sr_bytes value);
 
-/* Appends the record's names in the @count @indexes, which match @key, to the empty @list. Returns
- * 0, or the ID of an index that cannot take @value: it begins like a JSON object but is malformed,
- * exceeds a limit, or is ambiguous (a duplicate member or a rounded number). The caller must not
- * just skip such a record, which would escape a unique index. @list is then incomplete, and must
- * not be stored. A value that does not begin like a JSON object, or that has no string or number at
- * the field, is accepted without entries.
+/* What a record contributes to its indexes. In both lists, each name follows its size, a u8. */
+struct sr_index_names {
+    /* Its entries, and for each index a mark, by which the store counts the record as indexed or
+     * skipped. */
+    struct sr_buf list;
+    /* The names that no other record may have. A claim of the kind CANDIDATE is only the start of
+     * such names, without the hash of a key. */
+    struct sr_buf claims;
+    /* The first index that cannot take the record, or NULL. The lists then have only the names in
+     * the indexes before it. */
+    const Strongroom__V1__IndexStatus *failed;
+    Strongroom__V1__IndexConflict__Cause cause; /* never DUPLICATE */
+    size_t steps;                               /* the work of following the paths */
+};
+void sr_index_names_close(struct sr_index_names *names); /* wipes it, since names contain values */
+
+/* Fills the zeroed @ret with the record's names in the @count @indexes, which match @key. An index
+ * cannot take a @value that begins like a JSON object but is malformed or ambiguous (a duplicate
+ * member or a rounded number), exceeds a limit, or has an invalid time. The caller must not just
+ * skip such a record, which would escape a unique index. A value that does not begin like a JSON
+ * object, or that has no string or number in the first field, is accepted without entries.
  *
- * @value is decrypted and decompressed, and is parsed once for all indexes. They share the limit
- * SR_INDEX_ENTRIES_MAX, so their order decides which one exceeds it. Each name in @list follows its
- * size, a u8. Each index also adds a mark, by which the store counts the record as indexed or
- * skipped. The names contain values, so the caller wipes @list. */
-unsigned sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t count,
-                          struct sr_bytes key, struct sr_bytes value, struct sr_buf *list);
+ * @value is decrypted and decompressed, and is parsed once for all indexes. They share the limits
+ * SR_INDEX_ENTRIES_MAX and SR_INDEX_STEPS_MAX, so their order decides which one exceeds them. */
+void sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t count,
+                      struct sr_bytes key, struct sr_bytes value, struct sr_index_names *ret);
 
 #endif

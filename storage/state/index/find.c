@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads one page of a lookup in an index, which finds records by a field of their JSON values. An
+ * Reads one page of a lookup in an index, which finds records by fields of their JSON values. An
  * entry maps a name to a record's key. The name is a head, which identifies the index, and a tail,
- * which starts with the encoded value. A position is such a tail. A request has only text, which
- * can match both a number and a string, so it selects one span of names for each type.
+ * which starts with the encoded values. A position is such a tail. A request selects a few spans
+ * of names (spans.h), which the page walks in order.
  *
  * A page ends only before a record that the caller may read, and its token names the last one
  * returned, so neither depends on other records. A position contains an indexed value, so a token
@@ -28,36 +28,26 @@
 #include "storage/state/core/change.h"
 #include "storage/state/index/build.h"
 #include "storage/state/index/extract.h"
+#include "storage/state/index/spans.h"
 #include "storage/state/range/response.h"
 
 /* The API promises this for a request without a limit (proto/index.proto). */
 #define DEFAULT_LIMIT 100
 /* Bounds how long one step reads events. A longer backlog takes further steps. */
 #define EVENT_WORK      ((size_t)4 * SR_READ_BATCH_KEYS)
-#define TOKEN_ENCRYPTED 3 /* the first byte, which is otherwise an sr_index_type */
-/* The longest position: a type, a truncated string, its end byte, its hash, and a key's hash. */
-#define TOKEN_BYTES_MAX (SR_INDEX_ORDERED_BYTES + 2 * SR_ENTRY_HASH_BYTES + 2)
-
-/* The names from low up to, but not including, high. */
-struct span {
-    struct sr_buf low, high;
-};
+#define TOKEN_ENCRYPTED 0xff /* the first byte, which is otherwise an sr_index_type */
+/* The longest position: a tuple and a key's hash. */
+#define TOKEN_BYTES_MAX (SR_INDEX_TUPLE_BYTES_MAX + SR_ENTRY_HASH_BYTES)
 
 struct walk {
     struct sr_find *find;
     const struct sr_find_options *options;
     struct sr_view *view;
-    struct sr_work work;  /* for entries that are not returned */
-    struct span spans[2]; /* what the request selects of each type, in the order of the walk */
-    struct span left;     /* of the current one */
-    size_t head_size;
+    struct sr_work work;   /* for entries that are not returned */
+    struct sr_spans spans; /* what the request selects */
+    struct sr_span left;   /* of the current one */
     bool is_full;
 };
-
-static bool has_value(const Strongroom__V1__FindRequest *request)
-{
-    return request->match_case == STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
-}
 
 /* A token ends with this hash, because its position would skip arbitrary records of another prefix,
  * or of an index that was created again with another definition. */
@@ -66,7 +56,16 @@ static void append_origin(struct sr_buf *out, const Strongroom__V1__IndexStatus 
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf origin = {0};
     sr_buf_append(&origin, index->keys, strlen(index->keys) + 1);
-    sr_buf_append(&origin, index->field, strlen(index->field) + 1);
+    sr_buf_append_u8(&origin, (uint8_t)index->n_fields);
+    for (size_t i = 0; i < index->n_fields; i++) {
+        const Strongroom__V1__IndexField *field = index->fields[i];
+        sr_buf_append_u8(&origin, (uint8_t)field->type);
+        sr_buf_append_u8(&origin, (uint8_t)field->n_paths);
+        for (size_t k = 0; k < field->n_paths; k++) {
+            sr_buf_append(&origin, field->paths[k], strlen(field->paths[k]) + 1);
+        }
+    }
+    sr_buf_append(&origin, index->unique_within, strlen(index->unique_within) + 1);
     sr_buf_append_u8(&origin, index->unique != 0);
     sr_buf_append(&origin, request->prefix.data, request->prefix.len);
     sr_entry_append_hash(out, sr_buf_bytes(&origin));
@@ -108,7 +107,7 @@ static bool read_token(struct sr_view *view, const Strongroom__V1__IndexStatus *
         return false;
     }
     token.size -= origin.size;
-    if (token.data[0] == SR_INDEX_NUMBER || token.data[0] == SR_INDEX_STRING) {
+    if (token.data[0] >= SR_INDEX_NUMBER && token.data[0] <= SR_INDEX_TIME) {
         sr_buf_append(position, token.data, token.size);
         /* Timing a lookup from a forged position would show whether one person has a value. So a
          * plain token is rejected if the index's pattern lies within subjects, where every real
@@ -136,23 +135,21 @@ enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
                                   const Strongroom__V1__FindRequest *request,
                                   const Strongroom__V1__IndexStatus **ret)
 {
-    /* A value excludes bounds. Strings are ordered only by their first bytes, so a longer bound
-     * would select arbitrary records. */
-    size_t bound_max = has_value(request) ? 0 : SR_INDEX_ORDERED_BYTES;
     /* Listing everything must be requested explicitly. Otherwise a client that has omitted the
      * value by mistake would get all records. */
     bool selects =
-        has_value(request) ||
-        (request->match_case == STRONGROOM__V1__FIND_REQUEST__MATCH_ALL && request->all) ||
-        *request->start != 0 || *request->end != 0;
-    if (!selects || strlen(request->start) > bound_max || strlen(request->end) > bound_max ||
-        request->limit < 0 || request->prefix.len > SR_KEY_BYTES_MAX) {
+        request->n_values > 0 || request->all || *request->start != 0 || *request->end != 0;
+    if (!selects || request->limit < 0 || request->prefix.len > SR_KEY_BYTES_MAX) {
         return SR_API_FIND_INVALID;
     }
     *ret = view->policy != NULL ? sr_index_named(view->policy->message, request->index) : NULL;
     /* An index in any other state lacks entries, and would silently omit records. */
     if (*ret == NULL || (*ret)->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
         return *ret == NULL ? SR_API_INDEX_NOT_FOUND : SR_API_INDEX_NOT_READY;
+    }
+    enum sr_api_error error = sr_spans_check(*ret, request);
+    if (error != SR_API_NONE) {
+        return error;
     }
     /* This runs before each step, but the token must be decoded only once. read_token appends to
      * find->start, so a second call would corrupt the position. */
@@ -173,7 +170,8 @@ static void replace_tail(struct sr_buf *buf, size_t kept, struct sr_bytes tail)
 
 static struct sr_bytes tail_of(const struct walk *walk, const struct sr_buf *name)
 {
-    return (struct sr_bytes){name->data + walk->head_size, name->size - walk->head_size};
+    return (struct sr_bytes){name->data + walk->spans.head_size,
+                             name->size - walk->spans.head_size};
 }
 
 /* Excludes @position, unless it is empty, and all that comes before it. */
@@ -184,51 +182,23 @@ static void pass(struct walk *walk, struct sr_bytes position)
     }
     if (walk->options->request->descending) {
         if (sr_bytes_compare(position, tail_of(walk, &walk->left.high)) < 0) {
-            replace_tail(&walk->left.high, walk->head_size, position);
+            replace_tail(&walk->left.high, walk->spans.head_size, position);
         }
     } else if (sr_bytes_compare(position, tail_of(walk, &walk->left.low)) >= 0) {
-        replace_tail(&walk->left.low, walk->head_size, position);
+        replace_tail(&walk->left.low, walk->spans.head_size, position);
         /* The low bound is inclusive, and this is the smallest name after the position. */
         sr_buf_append_u8(&walk->left.low, 0);
     }
 }
 
-static bool append_bound(struct sr_buf *out, enum sr_index_type type, const char *text, bool is_end)
+static bool is_selected(const struct walk *walk, struct sr_bytes name)
 {
-    if (text[0] != 0) {
-        return sr_index_append_value(out, type, text);
+    for (size_t i = 0; i < walk->spans.count; i++) {
+        if (sr_span_has(&walk->spans.list[i], name)) {
+            return true;
+        }
     }
-    /* An open bound is the start of this type, or of the next one. */
-    sr_buf_append_u8(out, (uint8_t)(type + is_end));
-    return true;
-}
-
-/* Leaves @span empty if the request selects no value of @type. */
-static void set_span(struct walk *walk, struct span *span, enum sr_index_type type)
-{
-    const Strongroom__V1__FindRequest *request = walk->options->request;
-    /* These hold any name without growing, which could leave a value in freed memory. */
-    sr_buf_reserve(&span->low, UINT8_MAX);
-    sr_buf_reserve(&span->high, UINT8_MAX);
-    sr_index_append_head(&span->low, walk->options->index, sr_bytes_from(request->prefix));
-    walk->head_size = span->low.size;
-    if (has_value(request) && !sr_index_append_value(&span->low, type, request->value)) {
-        return;
-    }
-    replace_tail(&span->high, 0, sr_buf_bytes(&span->low));
-    if (has_value(request)) {
-        /* The hash of a record's key may follow the value, and this sorts after every hash. */
-        memset(sr_buf_extend(&span->high, SR_ENTRY_HASH_BYTES + 1), 0xff, SR_ENTRY_HASH_BYTES + 1);
-    } else if (!append_bound(&span->low, type, request->start, false) ||
-               !append_bound(&span->high, type, request->end, true)) {
-        sr_buf_clear(&span->high);
-    }
-}
-
-static bool span_has(const struct span *span, struct sr_bytes name)
-{
-    return sr_bytes_compare(name, sr_buf_bytes(&span->low)) >= 0 &&
-           sr_bytes_compare(name, sr_buf_bytes(&span->high)) < 0;
+    return false;
 }
 
 /* Whether the walk reaches @one after @other, or @other is empty. */
@@ -246,8 +216,7 @@ static int first_name(const struct walk *walk, struct sr_bytes key, struct sr_bu
     SR_TRY(sr_entries_list(walk->view, key, &list, err));
     struct sr_reader reader = sr_reader_of(list.data, list.size);
     for (struct sr_bytes name; sr_entry_list_next(&reader, &name);) {
-        if ((span_has(&walk->spans[0], name) || span_has(&walk->spans[1], name)) &&
-            (ret->size == 0 || follows(walk, sr_buf_bytes(ret), name))) {
+        if (is_selected(walk, name) && (ret->size == 0 || follows(walk, sr_buf_bytes(ret), name))) {
             replace_tail(ret, 0, name);
         }
     }
@@ -317,16 +286,29 @@ static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr
                                        !request->keys_only, err);
 }
 
+/* Whether a record can have several tuples, which takes a wildcard or a filter. A quoted star only
+ * causes an unnecessary check. */
+static bool can_repeat(const Strongroom__V1__IndexStatus *index)
+{
+    for (size_t i = 0; i < index->n_fields; i++) {
+        for (size_t k = 0; k < index->fields[i]->n_paths; k++) {
+            if (strpbrk(index->fields[i]->paths[k], "*?") != NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Adds the record of @entry to the page, or skips it. A record appears only at its first name,
- * which avoids repeating it without remembering earlier pages. Only a field with a star, which
- * selects all elements of an array, can give it several. */
+ * which avoids repeating it without remembering earlier pages. */
 static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err *err)
 {
     struct sr_bytes key = sr_buf_bytes(&entry->key);
     SR_AUTO(sr_buf_wipe) struct sr_buf first = {0};
     /* A stale entry is one that its record no longer has, but that this node has yet to delete. */
     bool is_shown = !entry->is_stale && is_wanted(walk, key);
-    if (is_shown && strchr(walk->options->index->field, '*') != NULL) {
+    if (is_shown && can_repeat(walk->options->index)) {
         SR_TRY(first_name(walk, key, &first, err));
     }
     if (is_shown &&
@@ -338,13 +320,10 @@ static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err 
     return SR_OK;
 }
 
-static int walk_span(struct walk *walk, const struct span *span, struct sr_err *err)
+static int walk_span(struct walk *walk, const struct sr_span *span, struct sr_err *err)
 {
     bool descends = walk->options->request->descending;
     SR_AUTO(sr_entry_close) struct sr_entry entry = {0};
-    if (span->high.size == 0) {
-        return SR_OK;
-    }
     replace_tail(&walk->left.low, 0, sr_buf_bytes(&span->low));
     replace_tail(&walk->left.high, 0, sr_buf_bytes(&span->high));
     pass(walk, sr_buf_bytes(&walk->find->start));
@@ -353,7 +332,7 @@ static int walk_span(struct walk *walk, const struct span *span, struct sr_err *
         SR_TRY(sr_entries_seek(walk->view,
                                sr_buf_bytes(descends ? &walk->left.high : &walk->left.low),
                                descends, &entry, err));
-        if (!span_has(&walk->left, sr_buf_bytes(&entry.name))) {
+        if (!sr_span_has(&walk->left, sr_buf_bytes(&entry.name))) {
             return SR_OK;
         }
         replace_tail(&walk->find->position, 0, tail_of(walk, &entry.name));
@@ -458,17 +437,10 @@ static int catch_up(struct walk *walk, struct sr_err *err)
     return status;
 }
 
-static void span_close(struct span *span)
-{
-    sr_buf_wipe(&span->low);
-    sr_buf_wipe(&span->high);
-}
-
 static void walk_close(struct walk *walk)
 {
-    span_close(&walk->spans[0]);
-    span_close(&walk->spans[1]);
-    span_close(&walk->left);
+    sr_spans_close(&walk->spans);
+    sr_span_close(&walk->left);
 }
 
 int sr_find_step(struct sr_find *find, const struct sr_find_options *options, struct sr_view *view,
@@ -477,13 +449,12 @@ int sr_find_step(struct sr_find *find, const struct sr_find_options *options, st
     SR_AUTO(walk_close)
     struct walk walk = {
         .find = find, .options = options, .view = view, .work = {.left = SR_READ_BATCH_KEYS}};
-    bool descends = options->request->descending;
-    /* Numbers sort before strings, so a descending walk reaches them last. */
-    set_span(&walk, &walk.spans[descends], SR_INDEX_NUMBER);
-    set_span(&walk, &walk.spans[!descends], SR_INDEX_STRING);
+    sr_spans_open(&walk.spans, options->index, options->request);
     SR_TRY(catch_up(&walk, err));
-    SR_TRY(walk_span(&walk, &walk.spans[0], err));
-    SR_TRY(walk_span(&walk, &walk.spans[1], err));
+    for (size_t i = 0; i < walk.spans.count; i++) {
+        size_t at = options->request->descending ? walk.spans.count - 1 - i : i;
+        SR_TRY(walk_span(&walk, &walk.spans.list[at], err));
+    }
     /* The audit log outlives an erasure, so its keys must not reveal the order of their values. */
     sr_audit_keys_sort(&find->keys);
     return SR_OK;

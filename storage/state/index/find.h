@@ -2,9 +2,9 @@
  *
  * Reads one page of Index.Find (proto/index.proto), on the thread of the view.
  *
- * An index finds records by a field of their JSON values. The name of each entry is a head, which
- * identifies the index, followed by the value. A lookup names no keys, so each record is authorized
- * when it is found, and skipped if the caller may not read it.
+ * An index finds records by fields of their JSON values. The name of each entry is a head, which
+ * identifies the index, followed by the values. A lookup names no keys, so each record is
+ * authorized when it is found, and skipped if the caller may not read it.
  *
  * Skipping can take long, so a page runs in steps, each with a new view of the store. Entries have
  * no history, so each step first updates the page from the puts and deletes since the last one.
@@ -54,9 +54,10 @@ struct sr_find_options {
 /* Validates @request, starts @find at its token, and finds its index, which is valid while @view is
  * open. Call it before each step, since the index may have been dropped meanwhile.
  *
- * FIND_INVALID: the request is malformed. PAGE_TOKEN: the token is malformed, is of another prefix
- * or definition, or its subject was erased. INDEX_NOT_FOUND: no index has that name.
- * INDEX_NOT_READY: the index lacks entries, and would silently omit records. */
+ * FIND_INVALID: the request is malformed. FIND_FIELDS, FIND_BOUND, FIND_TIME: it does not fit the
+ * fields of the index. PAGE_TOKEN: the token is malformed, is of another prefix or definition, or
+ * its subject was erased. INDEX_NOT_FOUND: no index has that name. INDEX_NOT_READY: the index lacks
+ * entries, and would silently omit records. */
 enum sr_api_error sr_find_prepare(struct sr_find *find, struct sr_view *view,
                                   const Strongroom__V1__FindRequest *request,
                                   const Strongroom__V1__IndexStatus **ret);

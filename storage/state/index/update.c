@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the entries of indexes, which find records by a field of their JSON values, equal to the
+ * Keeps the entries of indexes, which find records by fields of their JSON values, equal to the
  * records. An index rejects a put whose value it cannot parse, or that duplicates a value in a
  * unique index. Apply has no rollback, so a command first plans its entries, then checks them, and
  * stores them only after its puts.
@@ -25,6 +25,7 @@
 
 /* A unit is that of the command's budget (core/cost.h), about the work of examining one key. */
 #define PARSED_BYTES_PER_UNIT 64
+#define STEPS_PER_UNIT        64
 /* How much of a key appears in the text of an error. */
 #define SHOWN_KEY_BYTES 128
 /* Each claim may be compared with each deleted range. That is cheap, but quadratic. */
@@ -33,8 +34,7 @@
 struct record {
     struct sr_bytes key; /* first, for compare_bytes */
     /* The names of its new entries, which are kept so that the value is parsed only once. */
-    struct sr_buf list;
-    struct sr_buf claims; /* a list of the names that no other record may have */
+    struct sr_index_names names;
     /* Otherwise it is a delete, which only releases values, and has nothing to commit. */
     bool is_put;
 };
@@ -58,10 +58,14 @@ static const Strongroom__V1__PolicyState *state_of(const struct sr_change *chang
 
 /* Finds the indexes that cover @key: those that are ready, and those whose build has reached it.
  * The build indexes later keys when it gets there. Returns whether @key matches an index of any
- * state, because a failed or dropped one may have left entries that must be removed. */
+ * state, because a failed or dropped one may have left entries that must be removed.
+ *
+ * An index that lists its conflicts comes last. It then cannot use up the limits of the others, and
+ * their names are complete if it cannot take the record. Only one such index has a position. */
 static bool find_coverage(const Strongroom__V1__PolicyState *state, struct sr_bytes key,
                           struct coverage *ret)
 {
+    const Strongroom__V1__IndexStatus *listing = NULL;
     bool matches = false;
     ret->count = 0;
     for (size_t i = 0; i < state->n_indexes; i++) {
@@ -70,42 +74,32 @@ static bool find_coverage(const Strongroom__V1__PolicyState *state, struct sr_by
             continue;
         }
         matches = true;
-        if (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY ||
-            (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING &&
-             sr_bytes_compare(key, sr_bytes_from(index->position)) <= 0)) {
+        bool covers = index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY ||
+                      (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING &&
+                       sr_bytes_compare(key, sr_bytes_from(index->position)) <= 0);
+        if (covers && sr_index_lists_conflicts(index)) {
+            listing = index;
+        } else if (covers) {
             ret->indexes[ret->count++] = index;
         }
+    }
+    if (listing != NULL) {
+        ret->indexes[ret->count++] = listing;
     }
     return matches;
 }
 
-static void add_claim(struct record *record, struct sr_bytes name)
+static struct sr_reader list_reader(const struct sr_buf *list)
 {
-    sr_buf_reserve_wiping(&record->claims, 1 + name.size);
-    sr_buf_append_u8(&record->claims, (uint8_t)name.size);
-    sr_buf_append(&record->claims, name.data, name.size);
+    return sr_reader_of(list->data, list->size);
 }
 
-/* One lookup finds both 1 and "1", so a record with either claims both. */
-static void claim_value(struct record *record, struct sr_bytes name, struct sr_work *work)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf equivalent = {0};
-    add_claim(record, name);
-    /* This holds any name without growing, which could leave a value in freed memory. */
-    sr_buf_reserve(&equivalent, UINT8_MAX);
-    sr_buf_append(&equivalent, name.data, 2); /* the index and the kind */
-    if (sr_index_append_equivalent(&equivalent, (struct sr_bytes){name.data + 2, name.size - 2})) {
-        add_claim(record, sr_buf_bytes(&equivalent));
-        sr_work_spend(work, 1);
-    }
-}
-
-/* Decodes @value, which is as stored, and returns the result of sr_index_extract. A value that
+/* Decodes @value, which is as stored, and fills the names of @record. A value that
  * cannot be decoded is skipped, on all members alike. A failure would stop all of them, since they
  * have the same bytes. */
-static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
-                        const struct sr_version *version, struct sr_buf *value,
-                        struct record *record, struct sr_work *work)
+static void extract(struct sr_view *writer, const struct coverage *coverage,
+                    const struct sr_version *version, struct sr_buf *value, struct record *record,
+                    struct sr_work *work)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
     struct sr_err ignored;
@@ -115,23 +109,23 @@ static unsigned extract(struct sr_view *writer, const struct coverage *coverage,
         value = &plain;
     }
     value->size = status == SR_OK ? value->size : 0;
-    unsigned failed = sr_index_extract(coverage->indexes, coverage->count, record->key,
-                                       sr_buf_bytes(value), &record->list);
-    sr_work_spend(work, sr_version_plain_size(version) / PARSED_BYTES_PER_UNIT);
-    struct sr_reader list = sr_reader_of(record->list.data, record->list.size);
+    sr_index_extract(coverage->indexes, coverage->count, record->key, sr_buf_bytes(value),
+                     &record->names);
+    sr_work_spend(work, sr_version_plain_size(version) / PARSED_BYTES_PER_UNIT +
+                            record->names.steps / STEPS_PER_UNIT);
+    struct sr_reader list = list_reader(&record->names.list);
     for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
         /* The lower kinds only mark the record as indexed or skipped, and have no row to pay for. A
          * name counts twice, because it is stored both in its entry and in the record's list. */
         if (name.data[1] > SR_ENTRY_SKIPPED) {
             sr_work_spend(work, 2 + (2 * name.size + record->key.size) / SR_COST_UNIT_BYTES);
         }
-        /* The entries for lookups below a prefix need no claim, because each of their values also
-         * has this entry for the entire index. */
-        if (name.data[1] == SR_ENTRY_UNIQUE) {
-            claim_value(record, name, work);
-        }
     }
-    return failed;
+    /* Each claim takes one seek. */
+    list = list_reader(&record->names.claims);
+    for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
+        sr_work_spend(work, 1);
+    }
 }
 
 /* Sets owner->key to the record that has the entry @name, or makes it empty. */
@@ -149,8 +143,68 @@ static int find_owner(struct sr_view *writer, struct sr_bytes name, struct sr_en
 
 static void record_close(struct record *record)
 {
-    sr_buf_wipe(&record->list);
-    sr_buf_wipe(&record->claims);
+    sr_index_names_close(&record->names);
+}
+
+static bool starts_with(const struct sr_buf *name, struct sr_bytes start)
+{
+    return name->size >= start.size && memcmp(name->data, start.data, start.size) == 0;
+}
+
+/* Sets owner->key to a record other than @key that has a candidate with the start @claim, or makes
+ * it empty. Stale entries differ between members, so they are passed without any effect or charge.
+ *
+ * The search starts where the candidate of @key belongs, and goes up, and then down. Candidates are
+ * ordered by hashes, so the current ones divide the stale ones evenly. A search from the first
+ * would pass the same stale ones for each further duplicate. */
+static int find_candidate(struct sr_view *writer, struct sr_bytes claim, struct sr_bytes key,
+                          struct sr_entry *owner, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf sought = {0};
+    sr_buf_reserve(&sought, UINT8_MAX + 1);
+    for (int descends = 0; descends < 2; descends++) {
+        sr_buf_clear(&sought);
+        sr_buf_append(&sought, claim.data, claim.size);
+        sr_entry_append_hash(&sought, key);
+        for (;;) {
+            SR_TRY(sr_entries_seek(writer, sr_buf_bytes(&sought), descends, owner, err));
+            if (!starts_with(&owner->name, claim)) {
+                break;
+            }
+            if (!owner->is_stale && !sr_bytes_equal(sr_buf_bytes(&owner->key), key)) {
+                return SR_OK;
+            }
+            sr_buf_clear(&sought);
+            sr_buf_append(&sought, owner->name.data, owner->name.size);
+            if (!descends) {
+                sr_buf_append_u8(&sought, 0); /* the smallest name after it */
+            }
+        }
+    }
+    sr_buf_clear(&owner->key);
+    return SR_OK;
+}
+
+/* Fills @ret if another record has one of the claims of @record. */
+static int find_stored_duplicate(struct sr_view *writer, const struct record *record,
+                                 struct sr_index_conflict *ret, struct sr_err *err)
+{
+    SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
+    struct sr_reader list = list_reader(&record->names.claims);
+    for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
+        SR_TRY(name.data[1] == SR_ENTRY_CANDIDATE
+                   ? find_candidate(writer, name, record->key, &owner, err)
+                   : find_owner(writer, name, &owner, err));
+        /* A record is refreshed for all of its indexes, so it may already own this entry itself. */
+        if (owner.key.size > 0 && !sr_bytes_equal(sr_buf_bytes(&owner.key), record->key)) {
+            *ret = (struct sr_index_conflict){.id = name.data[0],
+                                              .cause = SR_INDEX_CAUSE(DUPLICATE),
+                                              .is_stored = name.data[1] == SR_ENTRY_CANDIDATE,
+                                              .duplicate = SR_TAKE(owner.key)};
+            break;
+        }
+    }
+    return SR_OK;
 }
 
 /* Serves the scans that build and drop indexes. The record is stored already and cannot be
@@ -161,7 +215,6 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
 {
     SR_AUTO(record_close) struct record record = {.key = key};
     SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
-    SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
     struct coverage coverage;
     *ret = (struct sr_index_conflict){0};
     if (!find_coverage(state, key, &coverage)) {
@@ -172,22 +225,20 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
     sr_work_spend(work, 8 * sr_key_weight(key));
     if (coverage.count > 0) {
         SR_TRY(sr_view_value(writer, key, version, &value, err));
-        ret->id = extract(writer, &coverage, version, &value, &record, work);
+        extract(writer, &coverage, version, &value, &record, work);
     }
-    struct sr_reader list = sr_reader_of(record.claims.data, record.claims.size);
-    for (struct sr_bytes name; ret->id == 0 && sr_entry_list_next(&list, &name);) {
-        SR_TRY(find_owner(writer, name, &owner, err));
-        /* A record is refreshed for all of its indexes, so it may already own this entry itself. */
-        if (owner.key.size > 0 && !sr_bytes_equal(sr_buf_bytes(&owner.key), key)) {
-            ret->id = name.data[0];
-            ret->duplicate = SR_TAKE(owner.key);
-        }
+    /* The claims are those of the indexes before a failed one, so their conflicts come first. */
+    SR_TRY(find_stored_duplicate(writer, &record, ret, err));
+    if (ret->id == 0 && record.names.failed != NULL) {
+        ret->id = record.names.failed->id;
+        ret->cause = record.names.cause;
+        ret->is_stored = sr_index_lists_conflicts(record.names.failed);
     }
-    /* After a conflict, nothing is stored, because the list may be incomplete, or would take
+    /* After a new conflict, nothing is stored, because the list may be incomplete, or would take
      * another record's entry. The caller tries again without the failed index. */
-    return ret->id != 0
+    return ret->id != 0 && !ret->is_stored
                ? SR_OK
-               : sr_entries_set(writer, key, sr_buf_bytes(&record.list), &(size_t){0}, err);
+               : sr_entries_set(writer, key, sr_buf_bytes(&record.names.list), &(size_t){0}, err);
 }
 
 /* This spends none of the budget, because some deletes, such as those of an expired lease, must not
@@ -243,10 +294,12 @@ void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutReques
         SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
         /* Decryption works in place, and the put must still store its original bytes. */
         sr_buf_append(&value, put->value.data, put->value.len);
-        /* Once this is set, later puts are not parsed, or a valid one would clear the rejection.
-         * The key has a meaning only then. */
-        plan->rejected_by = extract(change->view, &coverage, &version, &value, &record, work);
-        plan->rejected_key = record.key;
+        extract(change->view, &coverage, &version, &value, &record, work);
+        if (record.names.failed != NULL && !sr_index_lists_conflicts(record.names.failed)) {
+            plan->rejected_by = record.names.failed->id;
+            plan->rejected_key = record.key;
+            plan->cause = record.names.cause;
+        }
     }
     /* A record that no index covers is planned too. Its empty list removes the entries that a
      * failed or dropped index has left. */
@@ -313,9 +366,12 @@ static int find_duplicate(struct sr_index_plan *plan, struct sr_err *err)
     SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
     struct record *records = records_of(plan);
     for (size_t i = 0; i < record_count(plan); i++) {
-        struct sr_reader list = sr_reader_of(records[i].claims.data, records[i].claims.size);
+        struct sr_reader list = list_reader(&records[i].names.claims);
         for (struct claim one = {.key = records[i].key}; sr_entry_list_next(&list, &one.name);) {
-            sr_buf_append(&claimed, &one, sizeof(one));
+            /* An index that only lists its conflicts has failed already, and rejects nothing. */
+            if (one.name.data[1] != SR_ENTRY_CANDIDATE) {
+                sr_buf_append(&claimed, &one, sizeof(one));
+            }
         }
     }
     struct claim *claims = (void *)claimed.data;
@@ -337,6 +393,7 @@ static int find_duplicate(struct sr_index_plan *plan, struct sr_err *err)
             (owner.key.size > 0 && !releases(plan, sr_buf_bytes(&owner.key)))) {
             plan->rejected_by = claims[i].name.data[0];
             plan->rejected_key = claims[i].key;
+            plan->cause = SR_INDEX_CAUSE(DUPLICATE);
             break;
         }
     }
@@ -363,14 +420,17 @@ static void describe_rejection(const struct sr_index_plan *plan, struct sr_buf *
 
 int sr_index_plan_check(struct sr_index_plan *plan, struct sr_buf *detail, struct sr_err *err)
 {
-    /* Planning rejects only values, so a rejection that is found below is a duplicate. */
-    enum sr_api_error error = plan->rejected_by != 0 ? SR_API_INDEX_VALUE : SR_API_INDEX_DUPLICATE;
+    static const enum sr_api_error errors[] = {[SR_INDEX_CAUSE(DUPLICATE)] = SR_API_INDEX_DUPLICATE,
+                                               [SR_INDEX_CAUSE(INVALID_JSON)] = SR_API_INDEX_VALUE,
+                                               [SR_INDEX_CAUSE(TOO_MANY_VALUES)] =
+                                                   SR_API_INDEX_LIMIT,
+                                               [SR_INDEX_CAUSE(INVALID_TIME)] = SR_API_INDEX_TIME};
     if (record_count(plan) > 0 && plan->rejected_by == 0) {
         SR_TRY(find_duplicate(plan, err));
     }
     if (plan->rejected_by != 0) {
         describe_rejection(plan, detail);
-        return sr_reject(err, error);
+        return sr_reject(err, errors[plan->cause]);
     }
     SR_TRY(sr_reject(err, sr_cost_error(plan->change->cost)));
     plan->is_checked = true;
@@ -385,7 +445,8 @@ int sr_index_plan_commit(struct sr_index_plan *plan, struct sr_err *err)
     for (size_t i = 0; i < record_count(plan); i++) {
         const struct record *record = &records_of(plan)[i];
         if (record->is_put) {
-            SR_TRY(sr_entries_set(plan->change->view, record->key, sr_buf_bytes(&record->list),
+            SR_TRY(sr_entries_set(plan->change->view, record->key,
+                                  sr_buf_bytes(&record->names.list),
                                   &plan->change->cost->obsolete_bytes, err));
         }
     }

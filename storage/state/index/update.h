@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An index finds records by a field of their JSON values, and each member derives its entries
+ * An index finds records by fields of their JSON values, and each member derives its entries
  * itself. It rejects a put that it cannot index, or that duplicates a unique value. Apply has no
  * rollback, so that must be known before the command changes anything.
  *
@@ -30,6 +30,7 @@ struct sr_index_plan {
     struct sr_buf ranges;  /* struct sr_interval of each range that is deleted */
     unsigned rejected_by;  /* the ID of an index that cannot take a value, or 0 */
     struct sr_bytes rejected_key;
+    Strongroom__V1__IndexConflict__Cause cause; /* of the rejection */
     bool is_checked; /* sr_index_plan_check has accepted it, so nothing more may be planned */
 };
 
@@ -40,10 +41,10 @@ void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutReques
                        uint32_t plain_size);
 /* Notes that the command deletes @keys, so that its puts may take their unique values. */
 void sr_index_plan_delete(struct sr_index_plan *plan, const struct sr_interval *keys);
-/* Rejects the command with INDEX_VALUE, INDEX_DUPLICATE, or the result of sr_cost_error. For the
- * first two, appends the end of the error's text to @detail. Uniqueness is checked against the
- * state after the entire command, so a transaction can swap two values. This changes nothing in the
- * store, so a rejected plan only has to be closed. */
+/* Rejects the command with INDEX_VALUE, INDEX_LIMIT, INDEX_TIME, INDEX_DUPLICATE, or the result of
+ * sr_cost_error. For the first four, appends the end of the error's text to @detail. Uniqueness is
+ * checked against the state after the entire command, so a transaction can swap two values. This
+ * changes nothing in the store, so a rejected plan only has to be closed. */
 int sr_index_plan_check(struct sr_index_plan *plan, struct sr_buf *detail, struct sr_err *err);
 /* Stores the entries of the puts. sr_index_plan_check must have accepted @plan. This does not look
  * for duplicates again. The plan has kept the entries, so no value is parsed twice. */
@@ -59,14 +60,16 @@ int sr_index_remove(struct sr_change *change, struct sr_bytes key, struct sr_err
 /* Why a record cannot be indexed. The status of the failed index shows the duplicate, so that an
  * operator can correct the records. */
 struct sr_index_conflict {
-    unsigned id;             /* of the index; 0: there is no conflict */
+    unsigned id; /* of the index; 0: there is no conflict */
+    Strongroom__V1__IndexConflict__Cause cause;
+    bool is_stored; /* the index only lists its conflicts, so the record has got its entries */
     struct sr_buf duplicate; /* the key that has its unique value, if any; the caller closes it */
 };
 
 /* Derives the entries of the live @version of @key again, for the indexes in @state, and charges
- * @work. With a conflict, nothing changes. This serves builds and drops (build.h), whose @state is
- * not installed yet. The record exists already, so a conflict is no rejection, and the caller marks
- * the index as failed. */
+ * @work. With a conflict that is not is_stored, nothing changes. This serves builds and drops
+ * (build.h), whose @state is not installed yet. The record exists already, so a conflict is no
+ * rejection, and the caller marks the index as failed. */
 int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *state,
                      struct sr_bytes key, const struct sr_version *version, struct sr_work *work,
                      struct sr_index_conflict *ret, struct sr_err *err);

@@ -65,8 +65,7 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
     case SR_ACTION_KIND(ACCESS):
         return sr_access_action_is_valid(action->access);
     case SR_ACTION_KIND(CREATE_INDEX):
-        return sr_index_definition_is_valid(action->create_index->name, action->create_index->keys,
-                                            action->create_index->field);
+        return sr_index_definition_check(action->create_index, NULL) == SR_OK;
     case SR_ACTION_KIND(RELEASE_HOLD):
         return true; /* checked again when it is carried out */
     case SR_ACTION_KIND(PURGE):

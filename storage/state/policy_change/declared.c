@@ -80,9 +80,10 @@ static int check_indexes(struct sr_policy_step *step, bool describes,
 {
     enum sr_policy_order order = SR_POLICY_SAME;
     Strongroom__V1__IndexCreateRequest requests[SR_INDEXES_MAX];
+    struct sr_index_fields fields[SR_INDEXES_MAX];
     for (unsigned i = 0; i < step->policy.indexes_count; i++) {
         const struct sr_declared_index *index = &step->policy.indexes[i];
-        requests[i] = sr_declared_index_request(index);
+        requests[i] = sr_declared_index_request(index, &fields[i]);
         /* An existing index is no change. It stays among the requests, so that a different
          * definition under its name is rejected. */
         if (sr_index_named(&step->next, index->name) != NULL) {
@@ -188,8 +189,9 @@ static int apply_access(struct sr_policy_step *step, const char *requester)
 static int apply_indexes(struct sr_policy_step *step, const char *requester)
 {
     for (unsigned i = 0; i < step->policy.indexes_count; i++) {
+        struct sr_index_fields fields;
         Strongroom__V1__IndexCreateRequest request =
-            sr_declared_index_request(&step->policy.indexes[i]);
+            sr_declared_index_request(&step->policy.indexes[i], &fields);
         if (sr_index_named(&step->next, request.name) != NULL) {
             continue;
         }

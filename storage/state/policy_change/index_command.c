@@ -13,9 +13,8 @@
  */
 #include "storage/state/policy_change/index_command.h"
 
-#include <string.h>
-
 #include "proto/rejection.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/policy_change/step_internal.h"
 
@@ -65,9 +64,8 @@ void sr_index_describe_create(const struct sr_policy_step *step,
  * operation. */
 int sr_index_carry_out_create(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
 {
-    /* The indexes may have changed since the request. The check runs on a copy first, because a
-     * failed sr_index_create can leave its index in the next state, which is installed even if a
-     * due action is rejected. */
+    /* The indexes may have changed since the request. The check comes first, so that a rejection
+     * keeps the description of the confirmation or the expiry. */
     const char *operation = step->operation;
     SR_TRY(
         sr_reject(step->err, sr_indexes_check(step->store, &step->next, action->create_index, 1)));
@@ -88,13 +86,12 @@ int sr_index_carry_out_create(struct sr_policy_step *step, Strongroom__V1__Pendi
 static bool is_same_definition(const Strongroom__V1__PendingAction *a,
                                const Strongroom__V1__PendingAction *b)
 {
-    return strcmp(a->create_index->keys, b->create_index->keys) == 0 &&
-           strcmp(a->create_index->field, b->create_index->field) == 0 &&
-           a->create_index->unique == b->create_index->unique;
+    return sr_index_definitions_equal(a->create_index, b->create_index) &&
+           (a->create_index->allow_empty != 0) == (b->create_index->allow_empty != 0);
 }
 
-/* Even without its counts, an index shows whether its records have a duplicate or exceed a limit,
- * and the size of the database shows whether they have the field. So it waits if the caller may not
+/* Even without its counts, an index shows whether its records have a duplicate, exceed a limit,
+ * or all lack a field. So it waits if the caller may not
  * read them. A request that is invalid, or names an existing index, creates nothing, and gets its
  * result at once. Otherwise it would wait for the grace period only to be rejected or to have no
  * effect. Without a grace period, the direct path applies too, which includes the first part of the
@@ -121,6 +118,16 @@ int sr_index_request_create(struct sr_policy_step *step,
     charge(step, FIRST_COST);
     SR_TRY(sr_reject(step->err, sr_index_create(step->indexes, request)));
     return advance(step, FIRST_COST);
+}
+
+void sr_index_describe_invalid(const Strongroom__V1__IndexCreateRequest *request,
+                               struct sr_buf *detail)
+{
+    struct sr_err invalid;
+    if (sr_index_definition_check(request, &invalid) != SR_OK) {
+        sr_buf_append_text(detail, ": ");
+        sr_buf_append_text(detail, invalid.text);
+    }
 }
 
 void sr_index_describe_drop(const struct sr_policy_step *step,

@@ -10,6 +10,7 @@
 #ifndef SR_STORAGE_STATE_POLICY_CHANGE_INDEX_COMMAND_H
 #define SR_STORAGE_STATE_POLICY_CHANGE_INDEX_COMMAND_H
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "proto/policy.pb-c.h"
 
@@ -23,6 +24,10 @@ struct sr_policy_step;
  * existing index's name is rejected. */
 int sr_index_request_create(struct sr_policy_step *step,
                             Strongroom__V1__IndexCreateRequest *request);
+/* Appends the end of the error's text for a @request that was rejected with INDEX_INVALID: its
+ * invalid member, and for a path the position. */
+void sr_index_describe_invalid(const Strongroom__V1__IndexCreateRequest *request,
+                               struct sr_buf *detail);
 /* Starts to drop the index of @request. For a unique index that is ready, that is a pending action,
  * because duplicates that are written without the index would stay. Any other index guarantees
  * nothing about the records, and can be built again. */

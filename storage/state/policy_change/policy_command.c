@@ -162,7 +162,12 @@ typedef int step_fn(struct sr_policy_step *step, struct sr_reply *reply);
 static int run_policy_change(struct sr_policy_step *step, struct sr_reply *reply)
 {
     SR_TRY(sr_reject(step->err, check_command(step)));
-    SR_TRY(dispatch(step));
+    int status = dispatch(step);
+    if (sr_rejection(status, step->err) == SR_API_INDEX_INVALID &&
+        step->command->policy->change_case == CHANGE(CREATE_INDEX)) {
+        sr_index_describe_invalid(step->command->policy->create_index, &reply->buf);
+    }
+    SR_TRY(status);
     respond(step, reply);
     return SR_OK;
 }

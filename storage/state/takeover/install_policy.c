@@ -22,6 +22,7 @@
 #include "proto/pending_action.h"
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/index/build.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/retention_edit.h"
@@ -394,10 +395,11 @@ static int edit_index(struct sr_store *store, const char *name,
     struct sr_index_editor *editor = sr_index_editor_new(store, &next);
     Strongroom__V1__IndexCreateRequest request = STRONGROOM__V1__INDEX_CREATE_REQUEST__INIT;
     if (index != NULL) {
-        request.name = index->name;
-        request.keys = index->keys;
-        request.field = index->field;
-        request.unique = index->unique;
+        request = sr_index_definition_of(index);
+        /* An index that was ready has proved its paths, or had the consent. These records may be
+         * older than the first one with its fields, and it must guard them all the same. */
+        request.allow_empty =
+            index->allow_empty || index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY;
     }
     enum sr_api_error error =
         index != NULL ? sr_index_create(editor, &request) : sr_index_drop(editor, name);
@@ -439,9 +441,12 @@ static int unpack_index(struct sr_control_install *install, const struct sr_cont
 static bool can_stay(const Strongroom__V1__IndexStatus *own,
                      const Strongroom__V1__IndexStatus *newer)
 {
-    return newer != NULL && own->state != STRONGROOM__V1__INDEX_STATUS__STATE__FAILED &&
-           strcmp(own->keys, newer->keys) == 0 && strcmp(own->field, newer->field) == 0 &&
-           own->unique == newer->unique;
+    if (newer == NULL || own->failure != STRONGROOM__V1__INDEX_STATUS__FAILURE__NONE) {
+        return false;
+    }
+    const Strongroom__V1__IndexCreateRequest ours = sr_index_definition_of(own);
+    const Strongroom__V1__IndexCreateRequest theirs = sr_index_definition_of(newer);
+    return sr_index_definitions_equal(&ours, &theirs);
 }
 
 /* A row has only the definition of an index, whose entries must be built from this store's records.

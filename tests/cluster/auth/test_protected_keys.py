@@ -108,7 +108,7 @@ def test_a_thief_cannot_join_what_the_others_will_repair(cluster):
 
 @pytest.mark.parametrize("change", ["user delete app", "user add later --no-password"])
 def test_a_waiting_policy_does_only_what_was_requested(cluster, change):
-    sections = {"access": {**ACCESS, "prune": True}, "indexes": [{"name": "nhs", "keys": "notes/", "field": "nhs"}]}
+    sections = {"access": {**ACCESS, "prune": True}, "indexes": [{"name": "nhs", "keys": "notes/", "fields": [{"paths": ["$.nhs"]}]}]}
     action = cluster.declare("root", **sections)["pending"]
     cluster.run("officer", change)
     assert "apply it again" in cluster.error("officer", f"pending confirm {action}")
@@ -129,7 +129,7 @@ def test_a_password_waits_and_can_be_cleared_at_once(cluster):
 
 
 def test_an_index_waits_and_shows_its_counts_only_to_readers(cluster):
-    cluster.agree("index create nhs --keys person/*/notes --field nhs")
+    cluster.agree("index create nhs --keys person/*/notes --field $.nhs")
     wait_for(lambda: cluster.run("app", "index list")[0]["records"] == 2, "the build")
     assert [cluster.run(name, "index list")[0]["records"] for name in ("root", "officer")] == [None, None]
     assert cluster.run("rota", "index list") == []
@@ -139,7 +139,7 @@ def test_the_policy_file_edits_the_same_users_as_the_calls(cluster):
     assert cluster.declare("root", access=ACCESS)["changes"] == []
     wider = copy.deepcopy(ACCESS)
     wider["roles"][1]["read"] = ["notes/"]
-    indexes = [{"name": "nhs", "keys": "person/*/notes", "field": "nhs"}]
+    indexes = [{"name": "nhs", "keys": "person/*/notes", "fields": [{"paths": ["$.nhs"]}]}]
     action = cluster.declare("root", access=wider, indexes=indexes)["pending"]
     assert cluster.declare("root", access=wider, indexes=indexes)["pending"] == action
     assert DENIED in cluster.error("rota", "get notes/1") and cluster.run("root", "index list") == []
@@ -255,7 +255,7 @@ def test_each_kind_of_read_counts_its_subjects(cluster):
         return 100 * float(found[1]) if found else 0
 
     cluster.apply_policy({"audit.max_subjects_per_hour": 100})
-    cluster.agree("index create group --keys person/*/a --field group")
+    cluster.agree("index create group --keys person/*/a --field $.group")
     wait_for(lambda: cluster.run("app", "index list")[0]["state"] == "ready", "the build")
     with node.channel(client="app") as channel:
         def call(method, request):

@@ -102,7 +102,7 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
     hide(cluster, 1)
     erase(cluster, 2)
     run(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --case claim --reason case", "user delete leaver",
-        "index create ward --keys person/*/notes --field ward")
+        "index create ward --keys person/*/notes --field $.ward")
     cluster.pki.client("stolen")
     stolen = cluster.tls_context("stolen", alpn=())
     assert connect(stolen, node.client_port)

@@ -76,8 +76,8 @@ def test_a_discard_and_the_changes_of_indexes_wait_for_the_witnesses(site):
     back_up_changes(cluster)
     wait_remainder(cluster, old)
     with unreachable(site.target):
-        unwitnessed(cluster, f"backup discard {old}", "index create nhs --keys staff/* --field nhs --unique", "index drop nhs",
-                    "index create ward --keys staff/* --field ward --no-wait", "index drop ward")
+        unwitnessed(cluster, f"backup discard {old}", "index create nhs --keys staff/* --field $.nhs --unique", "index drop nhs",
+                    "index create ward --keys staff/* --field $.ward --no-wait", "index drop ward")
     assert len(cli_json(cluster, "pending", "list")) == 2
 
 

@@ -29,7 +29,8 @@ def run(name, environment):
 @pytest.mark.parametrize("name", ["keys", "records", "blobs", "indexes", "loops", "memory"])
 def test_library_on_a_node(one_node, name):
     one_node.start()
-    one_node.strongroom(*"index create n --keys p/ --field n --unique".split())
+    one_node.strongroom(*"index create n --keys p/ --field $.n --unique".split())
+    one_node.strongroom(*"index create coded --keys o/ --field $.code --time-field $.at".split())
     run(name, one_node.environment())
     if name == "records":  # unqueued, its 100 concurrent appends would take several thousand transactions
         with urllib.request.urlopen(f"http://127.0.0.1:{one_node.nodes[0].admin_port}/metrics") as page:

@@ -91,7 +91,7 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
     stop_standbys(site)
 
     unwitnessed(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --case claim --reason case", "user delete leaver",
-                "index create ward --keys person/*/notes --field ward")
+                "index create ward --keys person/*/notes --field $.ward")
     hide(cluster, 1, "--wait 0")
     erase(cluster, 2)
     back_up_changes(cluster)

@@ -37,13 +37,13 @@ def status(node):
     return send(node, m.IndexListRequest()).indexes[0]
 
 
-def create(node, keys="person/*/Patient", field="identifier[*].value", unique=True):
-    send(node, m.IndexCreateRequest(name="nhs", keys=keys, field=field, unique=unique))
+def create(node, keys="person/*/Patient", path="$.identifier[*].value", unique=True, allow_empty=False):
+    send(node, m.IndexCreateRequest(name="nhs", keys=keys, fields=[m.IndexField(paths=[path])], unique=unique, allow_empty=allow_empty))
     wait_for(lambda: status(node).state != m.IndexStatus.BUILDING, "the build")
 
 
-def find(node, **options):
-    return [kv.key for kv in send(node, m.FindRequest(index="nhs", **options, **({} if "value" in options else {"all": True}))).kvs]
+def find(node, value=None, **options):
+    return [kv.key for kv in send(node, m.FindRequest(index="nhs", **options, **({"values": [value]} if value else {"all": True}))).kvs]
 
 
 def is_taken(node, number):
@@ -68,7 +68,7 @@ def test_a_page_token_needs_the_same_definition_and_prefix(one_node):
     create(node)
     token = send(node, m.FindRequest(index="nhs", all=True, limit=1)).next_page_token
     assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=token, prefix=b"person/0/"))
-    for changes in {"field": "id"}, {"unique": False}, {"keys": "person/*/"}, {}:
+    for changes in {"path": "$.id", "allow_empty": True}, {"unique": False}, {"keys": "person/*/"}, {}:
         send(node, m.IndexDropRequest(name="nhs"))
         wait_for(lambda: not send(node, m.IndexListRequest()).indexes, "the drop")
         create(node, **changes)
@@ -101,7 +101,7 @@ def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa
 
     connection = http.client.HTTPSConnection("127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S,
                                              context=cluster.tls_context(alpn=("http/1.1",)))
-    connection.request("POST", "/v3/strongroom/index/find", json.dumps({"index": "nhs", "value": NUMBER}))
+    connection.request("POST", "/v3/strongroom/index/find", json.dumps({"index": "nhs", "values": [NUMBER]}))
     assert len(json.load(connection.getresponse())["kvs"]) == 1
     connection.close()
 
@@ -130,7 +130,7 @@ def test_lookups_are_current_and_audited_while_a_value_moves(deployment):  # noq
         mover = pool.submit(move)
         while not mover.done():
             acknowledged = revisions[-1]
-            response = call(channel, m.FindRequest(index="nhs", value=NUMBER))
+            response = call(channel, m.FindRequest(index="nhs", values=[NUMBER]))
             found, = response.kvs
             assert found.mod_revision == response.header.revision >= acknowledged
             seen.add(found.key.decode())
@@ -155,14 +155,14 @@ def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
         first = call(channel, m.FindRequest(index="nhs", all=True, limit=1))
         last = call(channel, m.FindRequest(index="nhs", all=True, limit=1, page_token=first.next_page_token))
         assert [kv.key for kv in [*first.kvs, *last.kvs]] == [key(5), key(1150)] and not last.next_page_token
-        assert call(channel, m.FindRequest(index="nhs", value="6")) == call(channel, m.FindRequest(index="nhs", value="-1"))
-        assert call(channel, m.FindRequest(index="nhs", value="5")).kvs[0].value == patient(5)
+        assert call(channel, m.FindRequest(index="nhs", values=["6"])) == call(channel, m.FindRequest(index="nhs", values=["-1"]))
+        assert call(channel, m.FindRequest(index="nhs", values=["5"])).kvs[0].value == patient(5)
     for words, count in ((), 5), (("--key", key(5).decode()), 2), (("--key", key(1150).decode()), 1), (("--key", key(6).decode()), 0):
         assert len(audited.search(one_node, "--operation", "index.find", *words, client="root")) == count
     one_node.strongroom("role", "require-attribution", "care", "person/5/", "--prefix", client="root")
     one_node.caller = "app"
     for number in "5", "-1":
-        assert "behalf" in rejection(node, m.FindRequest(index="nhs", value=number))
+        assert "behalf" in rejection(node, m.FindRequest(index="nhs", values=[number]))
 
 
 def test_an_erased_value_is_in_no_log_and_no_backup(deployment):  # noqa: F811
@@ -174,7 +174,7 @@ def test_an_erased_value_is_in_no_log_and_no_backup(deployment):  # noqa: F811
     put(node, key(2), patient("kept"))
     before = send(node, m.PutRequest(key=key(1), value=patient(NUMBER)), metadata=m.with_id(1)).header.revision
     assert find(node, value=NUMBER) == find(node, start=NUMBER, limit=1) == [key(1)] and is_taken(node, NUMBER)
-    rejection(node, m.FindRequest(index=NUMBER, value=NUMBER, end=NUMBER))
+    rejection(node, m.FindRequest(index=NUMBER, values=[NUMBER], end=NUMBER))
     cluster.strongroom("backup", "create")
     erase(cluster, "person/1/")
     assert find(node) == [key(2)]
@@ -196,6 +196,8 @@ def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # no
     cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     start_with_subjects(cluster)
+    deployment.wait_backed_up()
+    empty = put(node, key(0), b"{}")
     load(node, range(1500))
     deployment.wait_backed_up()
     duplicated = put(node, key(2), patient(1))
@@ -206,10 +208,17 @@ def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # no
     cluster.close()
 
     assert restore_new_cluster(deployment, "--at", duplicated).returncode == 0
-    failed = status(deployment.start())
-    assert (failed.state, failed.failed_key, failed.duplicate_key) == (m.IndexStatus.FAILED, key(2), key(1))
+    node = deployment.start()
+    wait_for(lambda: status(node).state != m.IndexStatus.BUILDING, "the list of conflicts")
+    failed = status(node)
+    assert failed.state == m.IndexStatus.FAILED and [(one.key, one.duplicate_key) for one in failed.conflicts] == [(key(2), key(1))]
     assert failed.records == 0  # as on a member that joins now
     assert ("index_failed", "nhs") in cluster.findings()
+
+    # The index has proved its path, so it also guards a state from before the first value.
+    assert restore_new_cluster(deployment, "--at", empty).returncode == 0
+    restored = status(deployment.start())
+    assert (restored.state, restored.records, restored.skipped) == (m.IndexStatus.READY, 0, 1)
 
     assert restore_new_cluster(deployment).returncode == 0
     node = deployment.start()

@@ -24,7 +24,7 @@ def node(one_node):
     audited.configure(one_node.nodes)
     one_node.pki.client("root")
     start_with_subjects(one_node)
-    one_node.strongroom("index", "create", "nhs", "--keys", "person/*/Patient", "--field", "n", "--unique")
+    one_node.strongroom("index", "create", "nhs", "--keys", "person/*/Patient", "--field", "$.n", "--unique")
     for key, number in NUMBERS.items():
         put(one_node.nodes[0], key, b'{"n": "%s"}' % number)
     return one_node.nodes[0]
@@ -124,7 +124,7 @@ def test_a_failed_index_does_not_show_whose_value_an_erased_record_had(node, sub
     cluster = node.cluster
     for key in b"person/x/Address", b"person/y/Address":
         put(node, key, b'{"line": "1 High Street"}')
-    cluster.strongroom("index", "create", "home", "--keys", "person/*/Address", "--field", "line", "--unique", check=False)
+    cluster.strongroom("index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique", check=False)
     erase(cluster, "person/a/")
     assert "same value" in cluster.strongroom("index", "list").stderr
     erase(cluster, subject)
@@ -137,7 +137,7 @@ def test_a_member_whose_snapshot_skips_an_erasure_schedules_the_rotation(deploym
     for one in cluster.nodes:
         one.backup = None
     start_with_subjects(cluster)
-    cluster.strongroom("index", "create", "nhs", "--keys", "person/*/Patient", "--field", "n")
+    cluster.strongroom("index", "create", "nhs", "--keys", "person/*/Patient", "--field", "$.n")
     follower = cluster.followers()[0]
     put(follower, KEY, b'{"n": 1}')
     assert follower.stop() == 0

@@ -183,7 +183,7 @@ def test_an_index_build_leaves_space_for_records(one_node):
     def states():
         return [index.state for index in send(node, messages.IndexListRequest()).indexes]
 
-    send(node, messages.IndexCreateRequest(name="waiting", keys="person/", field="id"))
+    send(node, messages.IndexCreateRequest(name="waiting", keys="person/", fields=[messages.IndexField(paths=["$.id"])], allow_empty=True))
     wait_rounds(node)
     assert states() == [messages.IndexStatus.BUILDING] and put(node, "probe") is None
     compact(one_node)

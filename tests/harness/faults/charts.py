@@ -74,7 +74,7 @@ class Charts:
         self.writes = self.round = self.revision = 0
         self.erasing = None
         cluster.apply_policy({"storage.retention": [{"keys": CHARTS, "period": "8y"}]})
-        cluster.strongroom("index", "create", "number", "--keys", CHARTS + "patient", "--field", "number", "--unique")
+        cluster.strongroom("index", "create", "number", "--keys", CHARTS + "patient", "--field", "$.number", "--unique")
         self.write(HELD + "scan", blob=b"evidence")
         cluster.strongroom("hold", "place", HELD, "--case", "claim", "--reason", "chaos")
         self.write(HELD + "scan")
@@ -134,7 +134,7 @@ class Charts:
         value = json.dumps({"number": number}).encode()
         owner = next((other for other, current in self.patients() if current == value), key)
         assert self.write(key, value) == (owner == key), (key, number, owner)
-        assert self.retry(lambda channel: find(channel, "number", value=number)) == [(owner, value)]
+        assert self.retry(lambda channel: find(channel, "number", values=[number])) == [(owner, value)]
         self.counts["duplicates"] += owner != key
 
     def scan(self):
@@ -161,7 +161,7 @@ class Charts:
             states = {one.name: one.state for one in call(channel, "Index/List", m.IndexListRequest(), m.IndexListResponse).indexes}
             assert m.IndexStatus.FAILED not in states.values()
             if "rebuilt" not in states:
-                call(channel, "Index/Create", m.IndexCreateRequest(name="rebuilt", keys=CHARTS + "patient", field="number"), m.IndexChangeResponse)
+                call(channel, "Index/Create", m.IndexCreateRequest(name="rebuilt", keys=CHARTS + "patient", fields=[m.IndexField(paths=["$.number"])]), m.IndexChangeResponse)
             elif states["rebuilt"] == m.IndexStatus.READY:
                 assert [one for one in find(channel, "rebuilt", all=True) if not one[0].startswith(self.erasing)] == self.patients()
                 self.counts["builds"] += 1
@@ -224,6 +224,6 @@ class Charts:
             self.retry(lambda channel, prefix=prefix: self.check_versions(channel, prefix))
         assert self.retry(lambda channel: find(channel, "number", all=True)) == self.patients()
         for key, value in self.patients():
-            assert self.retry(lambda channel, value=value: find(channel, "number", value=json.loads(value)["number"])) == [(key, value)]
+            assert self.retry(lambda channel, value=value: find(channel, "number", values=[json.loads(value)["number"]])) == [(key, value)]
         assert not self.write(self.chart(2) + "patient", self.patients()[0][1]), "the unique index accepts a duplicate"
         self.nodes = self.voters

@@ -5,6 +5,7 @@
 #include "tests/simulation/workload/indexes.h"
 
 #include "proto/command.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/index/build.h"
 #include "tests/index_check.h"
 #include "tests/simulation/world.h"
@@ -12,6 +13,11 @@
 void indexes_check(struct world *world, struct sr_store *store)
 {
     world->indexed += sr_entries_count(store, 2, SR_ENTRY_INDEXED);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(store);
+    const Strongroom__V1__IndexStatus *compound = sr_index_named(state, "compound");
+    if (compound != NULL && compound->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
+        world->compound_indexed += sr_entries_count(store, compound->id, SR_ENTRY_INDEXED);
+    }
     if (!indexes_equal_scans(store)) {
         world_violate(world, "an index differs from a scan at revision %lld",
                       (long long)sr_store_revision(store));
@@ -27,7 +33,7 @@ static void write_record(struct member *leader)
 {
     struct world *world = leader->world;
     char key[MODEL_KEY_BYTES];
-    char text[32];
+    char text[INDEX_VALUE_BYTES];
     unsigned number = (unsigned)world_random(world, 24);
     (void)snprintf(key, sizeof(key), "i/%u/%u", number / 4, number % 4);
     if (world_chance(world, 6)) {
@@ -39,7 +45,7 @@ static void write_record(struct member *leader)
         return;
     }
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    (void)snprintf(text, sizeof(text), "{\"n\":%u}", 3 * (unsigned)world_random(world, 6));
+    index_write_value(text, 3 * (long)world_random(world, 6));
     request.key = sr_binary_from(sr_bytes_of(key));
     request.value = sr_binary_from(sr_bytes_of(world_chance(world, 8) ? key : text));
     propose(leader, SR_COMMAND(PUT, put, &request));
@@ -47,15 +53,32 @@ static void write_record(struct member *leader)
 
 static void change_index(struct member *leader, const Strongroom__V1__PolicyState *state)
 {
-    static const char *const names[] = {"unique", "records", "subjects"};
-    static const char *const patterns[] = {INDEXES_UNIQUE_PREFIX, "*/*/*", ERASURES_PREFIX "*/"};
+    static const char *const names[] = {"unique", "records", "subjects", "compound"};
+    static const char *const patterns[] = {INDEXES_UNIQUE_PREFIX, "*/*/*", ERASURES_PREFIX "*/",
+                                           "i/*/*"};
     struct world *world = leader->world;
-    size_t which = state->n_indexes == 0 ? 0 : 1 + world_random(world, 2);
+    size_t which = state->n_indexes == 0 ? 0 : 1 + world_random(world, 3);
     Strongroom__V1__IndexCreateRequest create = STRONGROOM__V1__INDEX_CREATE_REQUEST__INIT;
     Strongroom__V1__IndexDropRequest drop = STRONGROOM__V1__INDEX_DROP_REQUEST__INIT;
     create.name = drop.name = sr_unconst(names[which]);
     create.keys = sr_unconst(patterns[which]);
-    create.field = sr_unconst("n");
+    char *paths[] = {sr_unconst("$.n"), sr_unconst("$.p[*].c"), sr_unconst("$.p[*].t"),
+                     sr_unconst("$.p[*].d")};
+    bool is_compound = which == 3;
+    struct sr_index_fields fields = {0};
+    Strongroom__V1__IndexField *field = sr_index_fields_add(&fields);
+    field->paths = &paths[is_compound ? 1 : 0];
+    field->n_paths = 1;
+    if (is_compound) {
+        field = sr_index_fields_add(&fields);
+        field->paths = &paths[2];
+        field->n_paths = 2;
+        field->type = STRONGROOM__V1__INDEX_FIELD__TYPE__TIME;
+    }
+    create.fields = fields.list;
+    create.n_fields = fields.count;
+    /* The compound index can fail for lack of values, on which the members must agree. */
+    create.allow_empty = !is_compound;
     create.unique = which == 0;
     Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(CREATE_INDEX, create_index, &create);
     if (sr_index_unfinished(state, true) != NULL) {

@@ -408,7 +408,9 @@ static inline void apply_fails(struct fixture *fixture, const Strongroom__Comman
     }
     assert_int_equal(outcome->error, error);
     assert_int_equal(outcome->body.size > 0,
-                     error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE);
+                     error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE ||
+                         error == SR_API_INDEX_LIMIT || error == SR_API_INDEX_TIME ||
+                         error == SR_API_INDEX_INVALID);
     assert_int_equal(outcome->revision, revision);
     sr_store_state_hash(fixture->store, after, &revision_after, &index);
     assert_int_equal(revision_after, revision);

@@ -6,7 +6,6 @@ import contextlib
 import datetime
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable
-from types import EllipsisType
 from typing import Self
 
 from . import _native, errors, txn
@@ -273,18 +272,20 @@ class AsyncClient(AsyncDriver):
 
     # ---- Indexes ----
 
-    def find(self, index: str, value: str | EllipsisType = ..., *, start: str = "", end: str = "", prefix: Data = b"",
+    def find(self, index: str, *values: str, start: str = "", end: str = "", prefix: Data = b"",
              limit: int | None = None, descending: bool = False, cursor: str | None = None, keys_only: bool = False,
              timeout: float | None = None) -> AsyncListing:
-        """Yields the records with the key prefix that have the value, or else one from start to end, excluding end.
+        """Yields the records with the key prefix that have the values in the first fields of the index.
 
-        They come in the order of those values, and each batch shows the current state. If limit ends the iteration, the
+        start and end bound the next field, excluding end. A time field takes times such as "2026-03".
+
+        They come in the order of their values, and each batch shows the current state. If limit ends the iteration, the
         result's cursor continues it. It shows the last record's subject or, outside a subject, its indexed value.
         """
         if limit is not None and limit < 1:
             raise errors.Invalid("limit must be at least 1")
         flags = descending * _native.DESCENDING | keys_only * _native.KEYS_ONLY
-        query = (index, start, end) if value is ... else (index, start, end, value)  # None must not match all records
+        query = (index, start, end, *values)
 
         async def items(token: bytes, left: float) -> AsyncGenerator[Record | str, None]:
             while left > 0:

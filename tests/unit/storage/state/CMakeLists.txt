@@ -15,6 +15,7 @@ strongroom_test(retained_history history/test_retention.c sr_archive LABELS sing
 strongroom_test(legal_holds history/test_holds.c sr_archive LABELS bulky)
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)
 strongroom_test(state_index index/test_index.c sr_archive LABELS single-threaded)
+strongroom_test(index_fields index/test_fields.c sr_archive LABELS single-threaded)
 strongroom_test(range kv/test_range.c sr_archive LABELS single-threaded)
 strongroom_test(count kv/test_count.c sr_archive)
 strongroom_test(cost kv/test_cost.c sr_archive LABELS single-threaded)

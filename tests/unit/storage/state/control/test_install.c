@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/log.h"
+#include "storage/policy/index_definition.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/auth/users_lists.h"
 #include "storage/state/control/stamp.h"
@@ -360,7 +361,7 @@ static void a_later_policy_and_a_released_hold_are_installed(void **state)
     assert_int_equal(sr_policy_current(own.store)->auth.password_min_length, 40);
 }
 
-static Strongroom__Command *create_index(const char *field)
+static Strongroom__Command *create_index(const char *path)
 {
     Strongroom__Command *command =
         policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_CREATE_INDEX);
@@ -368,7 +369,13 @@ static Strongroom__Command *create_index(const char *field)
     strongroom__v1__index_create_request__init(request);
     request->name = name_of("by-number");
     request->keys = name_of("p/*/a");
-    request->field = name_of(field);
+    struct sr_index_fields *fields = commands_alloc(sizeof(*fields));
+    fields->count = 0;
+    Strongroom__V1__IndexField *field = sr_index_fields_add(fields);
+    field->paths = commands_alloc(sizeof(*field->paths));
+    field->paths[field->n_paths++] = name_of(path);
+    request->fields = fields->list;
+    request->n_fields = 1;
     request->unique = true;
     command->policy->create_index = request;
     return command;
@@ -378,13 +385,25 @@ static void a_later_index_is_built_from_the_own_records(void **state)
 {
     (void)state;
     put_record(&own, "p/1/a");
-    applied(&other, create_index("n"));
+    applied(&other, create_index("$.n"));
     merge_other();
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
     assert_int_equal(sr_index_named(policy, "by-number")->state,
                      STRONGROOM__V1__INDEX_STATUS__STATE__READY);
     assert_int_equal(apply(&own, encrypted(&own, put_text("p/2/a", "{\"n\":1}")))->error,
                      SR_API_INDEX_DUPLICATE);
+}
+
+static void an_index_that_was_ready_needs_no_values_in_the_own_records(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    applied(&other, create_index("$.m"));
+    merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    const Strongroom__V1__IndexStatus *index = sr_index_named(policy, "by-number");
+    assert_int_equal(index->state, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+    assert_true(index->allow_empty);
 }
 
 /* ---- Subjects ---- */
@@ -600,9 +619,9 @@ static void a_promotion_omits_what_the_state_cannot_take_and_installs_the_rest(v
 {
     (void)state;
     add_standby();
-    applied(&own, create_index("n"));
+    applied(&own, create_index("$.n"));
     later(&other);
-    applied(&other, create_index("m")); /* its name is not free until the old one is dropped */
+    applied(&other, create_index("$.m")); /* its name is not free until the old one is dropped */
     applied(&other, place_hold("p/1/"));
     CHANGES changes = later_changes();
     Strongroom__V1__PolicySetting setting = STRONGROOM__V1__POLICY_SETTING__INIT;
@@ -660,6 +679,7 @@ int main(void)
         TEST(actions_of_two_clusters_do_not_keep_a_common_id),
         TEST(a_later_policy_and_a_released_hold_are_installed),
         TEST(a_later_index_is_built_from_the_own_records),
+        TEST(an_index_that_was_ready_needs_no_values_in_the_own_records),
         TEST(erasures_requests_and_cancellations_are_repeated),
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),

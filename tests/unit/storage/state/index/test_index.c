@@ -4,73 +4,7 @@
  */
 #include "base/json/reader.h"
 #include "storage/mvcc/scrub.h"
-#include "storage/state/index/build.h"
-#include "tests/index_check.h"
-#include "tests/unit/storage/policy_commands.h"
-#include "tests/unit/storage/state/erasure/subject_commands.h"
-
-#define STATE(name) STRONGROOM__V1__INDEX_STATUS__STATE__##name
-#define GONE        (-1)
-
-__attribute__((format(printf, 1, 2))) static char *text(const char *format, ...)
-{
-    char *out = commands_alloc(1024);
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(out, 1024, format, arguments);
-    va_end(arguments);
-    return out;
-}
-
-static Strongroom__Command *create(const char *name, const char *keys, const char *field,
-                                   bool unique)
-{
-    Strongroom__Command *command =
-        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_CREATE_INDEX);
-    Strongroom__V1__IndexCreateRequest *request = commands_alloc(sizeof(*request));
-    strongroom__v1__index_create_request__init(request);
-    request->name = sr_unconst(name);
-    request->keys = sr_unconst(keys);
-    request->field = sr_unconst(field);
-    request->unique = unique;
-    command->policy->create_index = request;
-    return command;
-}
-
-static Strongroom__Command *drop(const char *name)
-{
-    Strongroom__Command *command =
-        policy_command("ada", STRONGROOM__V1__POLICY_CHANGE__CHANGE_DROP_INDEX);
-    command->policy->drop_index = commands_alloc(sizeof(*command->policy->drop_index));
-    strongroom__v1__index_drop_request__init(command->policy->drop_index);
-    command->policy->drop_index->name = sr_unconst(name);
-    return command;
-}
-
-static Strongroom__Command *advance(uint32_t cost)
-{
-    Strongroom__Command *command =
-        policy_command(NULL, STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADVANCE_INDEX);
-    command->policy->advance_index = cost;
-    return command;
-}
-
-static int state_of(struct fixture *fixture, const char *name)
-{
-    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
-    const Strongroom__V1__IndexStatus *index = sr_index_named(state, name);
-    return index != NULL ? (int)index->state : GONE;
-}
-
-static Etcdserverpb__PutRequest *record(const char *key, const char *json)
-{
-    return put_request(key, text("{\"n\":%s}", json));
-}
-
-static enum sr_api_error set(struct fixture *fixture, const char *key, const char *json)
-{
-    return apply(fixture, encrypted(fixture, put(record(key, json))))->error;
-}
+#include "tests/unit/storage/state/index/index_commands.h"
 
 static Strongroom__Command *both(Etcdserverpb__RequestOp *one, Etcdserverpb__RequestOp *other)
 {
@@ -85,9 +19,10 @@ static const char *found(struct fixture *fixture, const char *start, const char 
     Strongroom__V1__FindRequest request = STRONGROOM__V1__FIND_REQUEST__INIT;
     request.index = sr_unconst("x");
     request.limit = 2;
+    char *values[] = {sr_unconst(start)};
     if (end == NULL) {
-        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_VALUE;
-        request.value = sr_unconst(start);
+        request.values = values;
+        request.n_values = 1;
     } else {
         request.start = sr_unconst(start);
         request.end = sr_unconst(end);
@@ -135,7 +70,7 @@ static void values_are_ordered_and_compared_by_meaning(void **state)
                             text("\"b%0127d\"", 0),
                             text("\"b%0400d\"", 1),
                             "\"\\u00e9\""};
-    applied(*state, create("x", "*", "n", true));
+    applied(*state, create("x", "*", "$.n", true));
     for (int i = 0; i < (int)(sizeof(values) / sizeof(values[0])); i++) {
         assert_int_equal(set(*state, text("%c", 'a' + i), values[i]), SR_API_NONE);
         if (i == 12) {
@@ -169,7 +104,7 @@ static void an_integer_and_its_digits_are_duplicates(void **state)
 {
     static const char *const integers[] = {"0", "-1", "9007199254740993", "-9223372036854775807",
                                            "9223372036854775807"};
-    applied(*state, create("x", "*", "n[*]", true));
+    applied(*state, create("x", "*", "$.n[*]", true));
     for (size_t i = 0; i < sizeof(integers) / sizeof(integers[0]); i++) {
         assert_int_equal(set(*state, "a", text("[%s,\"%s\"]", integers[i], integers[i])),
                          SR_API_NONE);
@@ -199,18 +134,16 @@ static void a_value_beyond_a_limit_is_rejected(void **state)
     static const char *const skipped[] = {
         "", "text", "[1]", "{}", "{\\rtf1}", "{\"n\":1}", "{\"n\":[null,true,[1],{}]}"};
     struct fixture *fixture = *state;
-    applied(fixture, create("x", "*", "n[*]", true));
+    applied(fixture, create("x", "*", "$.n[*]", true));
     for (size_t i = 0; i < sizeof(ambiguous) / sizeof(ambiguous[0]); i++) {
         assert_int_equal(set(fixture, "k", ambiguous[i]), SR_API_INDEX_VALUE);
     }
-    apply_fails(fixture, put_repeated("{\"n\":[", "1,", SR_INDEX_ENTRIES_MAX, "1]}"),
-                SR_API_INDEX_VALUE);
     apply_fails(fixture, put_repeated("{\"o\":", "[", SR_JSON_RECORD_DEPTH_MAX + 1, ""),
                 SR_API_INDEX_VALUE);
     apply_fails(fixture, put_repeated("{\"o\":[", "1,", SR_JSON_RECORD_TOKENS_MAX, "1]}"),
                 SR_API_INDEX_VALUE);
     applied(fixture, put_repeated("{not JSON", "[", 1000, ""));
-    applied(fixture, put_repeated("{\"n\":[", "1,", SR_INDEX_ENTRIES_MAX - 1, "2]}"));
+    applied(fixture, put_repeated("{\"n\":[", "1,", (size_t)100 * SR_INDEX_ENTRIES_MAX, "2]}"));
     for (size_t i = 0; i < sizeof(skipped) / sizeof(skipped[0]); i++) {
         applied(fixture, put_text(text("s%zu", i), skipped[i]));
         assert_int_equal(sr_entries_count(fixture->store, 1, SR_ENTRY_SKIPPED), i + 1);
@@ -228,7 +161,7 @@ static void a_malformed_object_is_rejected(void **state)
                                          "{\"n\":1}x",
                                          "{\"n\":1"};
     static uint8_t terminated[] = "{\"n\":1}";
-    applied(*state, create("x", "*", "n", true));
+    applied(*state, create("x", "*", "$.n", true));
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
         apply_fails(*state, put_text("k", values[i]), SR_API_INDEX_VALUE);
     }
@@ -239,25 +172,50 @@ static void a_malformed_object_is_rejected(void **state)
 
 static void definitions_are_validated(void **state)
 {
-    static const char *const fields[] = {"",    ".a",  "a.",    "a..b", "a[",
-                                         "a[]", "a[*", "a[1]b", "[*]",  "\xff"};
+    static const char *const fields[] = {"",
+                                         "a",
+                                         "a[*].b",
+                                         "$",
+                                         "$.",
+                                         "$..b",
+                                         "$.a ",
+                                         "$[]",
+                                         "$[*",
+                                         "$[1]b",
+                                         "$[01]",
+                                         "$[-0]",
+                                         "$[1:2]",
+                                         "$.1",
+                                         "$.\xff",
+                                         "$.\xed\xa0\x80",
+                                         "$['\\ud800']",
+                                         "$['\\\"']",
+                                         "$[?@.a]",
+                                         "$[?@.*==1]",
+                                         "$[?(@.a==1]",
+                                         "$[?@.a==9007199254740992]",
+                                         "$[?@[ 0]==1]",
+                                         "$.a.a.a.a.a.a.a.a.a.a.a.a.a.a[?@.a.a==1]",
+                                         "$.a|$.a|$.a|$.a|$.a",
+                                         "$.a;"};
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         apply_fails(*state, create("x", "*", fields[i], false), SR_API_INDEX_INVALID);
     }
-    apply_fails(*state, create("x y", "*", "n", false), SR_API_INDEX_INVALID);
-    apply_fails(*state, create("x", "a*", "n", false), SR_API_INDEX_INVALID);
+    apply_fails(*state, create("x", "*", text("$.a%0253d", 0), false), SR_API_INDEX_INVALID);
+    apply_fails(*state, create("x y", "*", "$.n", false), SR_API_INDEX_INVALID);
+    apply_fails(*state, create("x", "a*", "$.n", false), SR_API_INDEX_INVALID);
     apply_fails(*state, drop(""), SR_API_INDEX_NOT_FOUND);
     for (int i = 0; i < SR_INDEXES_MAX; i++) {
-        applied(*state, create(text("%d", i), "*", "a[0][*].b", false));
+        applied(*state, create(text("%d", i), "*", "$.a[0][*].b", false));
     }
-    applied(*state, create("0", "*", "a[0][*].b", false));
-    apply_fails(*state, create("0", "*", "n", false), SR_API_INDEX_EXISTS);
-    apply_fails(*state, create("x", "*", "n", false), SR_API_TOO_MANY_INDEXES);
+    applied(*state, create("0", "*", "$.a[0][*].b", false));
+    apply_fails(*state, create("0", "*", "$.n", false), SR_API_INDEX_EXISTS);
+    apply_fails(*state, create("x", "*", "$.n", false), SR_API_TOO_MANY_INDEXES);
 }
 
 static void uniqueness_holds_at_the_end_of_a_transaction(void **state)
 {
-    applied(*state, create("x", "*", "n", true));
+    applied(*state, create("x", "*", "$.n", true));
     apply_fails(*state, both(op_put(record("a", "1")), op_put(record("b", "1"))),
                 SR_API_INDEX_DUPLICATE);
     applied(*state, both(op_put(record("a", "1")), op_put(record("b", "2"))));
@@ -277,7 +235,7 @@ static void a_hidden_subject_keeps_its_values_until_it_is_erased(void **state)
 {
     assert_int_equal(set(*state, "p/1/k", "1"), SR_API_NONE);
     applied(*state, hide("p/1/"));
-    applied(*state, create("x", "p/*/", "n", true));
+    applied(*state, create("x", "p/*/", "$.n", true));
     assert_string_equal(found(*state, "1", NULL), "");
     apply_fails(*state,
                 encrypted(*state, both(op_delete(delete_request("p/1/k", "")),
@@ -299,19 +257,20 @@ static void a_build_fails_at_a_duplicate_and_a_unique_drop_waits(void **state)
     for (int i = 100; i < 200; i++) {
         applied(*state, put(record(text("%d", i), text("%d", i))));
     }
-    applied(*state, create("x", "*", "n", true));
+    applied(*state, create("x", "*", "$.n", true));
     assert_int_equal(state_of(*state, "x"), STATE(BUILDING));
     assert_int_equal(set(*state, "101", "100"), SR_API_INDEX_DUPLICATE);
     assert_int_equal(set(*state, "101", "199"), SR_API_NONE);
     applied(*state, advance(UINT32_MAX));
-    assert_int_equal(state_of(*state, "x"), STATE(FAILED));
     assert_int_equal(set(*state, "101", "100"), SR_API_NONE);
+    applied(*state, advance(UINT32_MAX));
+    assert_int_equal(state_of(*state, "x"), STATE(FAILED));
     assert_int_equal(set(*state, "101", "101"), SR_API_NONE);
     applied(*state, drop("x"));
     applied(*state, advance(UINT32_MAX));
     assert_int_equal(stored_rows(*state), 0);
 
-    applied(*state, create("x", "*", "n", true));
+    applied(*state, create("x", "*", "$.n", true));
     applied(*state, advance(UINT32_MAX));
     applied(*state, drop("x"));
     apply_fails(*state, policy_decide("ada", 1, true), SR_API_SECOND_APPROVER);
@@ -324,7 +283,7 @@ static void a_build_fails_at_a_duplicate_and_a_unique_drop_waits(void **state)
 static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, create("x", "t/*/p/*/k", "n", false));
+    applied(fixture, create("x", "t/*/p/*/k", "$.n", false));
     for (int i = 0; i < SR_READ_BATCH_KEYS + 10; i++) {
         applied(fixture, put(record(text("t/%d/p/%d/k", i > 0, i), "1")));
     }
@@ -337,7 +296,6 @@ static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
         struct sr_find_options options = {.request = &request, .permits = index_permits_all};
         request.index = sr_unconst("x");
         request.prefix = data_of(prefixes[i]);
-        request.match_case = STRONGROOM__V1__FIND_REQUEST__MATCH_ALL;
         request.all = true;
         assert_int_equal(sr_find_prepare(&find, view, &request, &options.index), SR_API_NONE);
         if (i == 0) { /* it ends before the slash */
@@ -350,7 +308,7 @@ static void a_lookup_in_a_prefix_examines_no_other_entries(void **state)
 
 static void a_record_is_found_at_its_first_matching_value(void **state)
 {
-    applied(*state, create("x", "*", "n[*]", false));
+    applied(*state, create("x", "*", "$.n[*]", false));
     applied(*state, put(record("a", "[3,1,2]")));
     applied(*state, put(record("b", "[5,4]")));
     fixture_flush(*state);
@@ -393,7 +351,7 @@ static void a_page_of_several_steps_shows_one_state(void **state)
 {
     struct fixture *fixture = *state;
     uint64_t seed = 52;
-    applied(fixture, create("x", "*/", "n", false));
+    applied(fixture, create("x", "*/", "$.n", false));
     for (int i = 0; i < SR_READ_BATCH_KEYS + 10; i++) {
         applied(fixture, put(record(text("other/%d", i), "50")));
     }
@@ -434,7 +392,7 @@ static void a_page_of_several_steps_shows_one_state(void **state)
 static void a_flush_deletes_a_bounded_number_of_entries(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, create("x", "*", "n", true));
+    applied(fixture, create("x", "*", "$.n", true));
     for (int i = 100; i < 200; i++) {
         applied(fixture, put(record(text("%d", i), text("%d", i))));
     }
@@ -469,7 +427,7 @@ static void a_flush_defers_the_deletions_of_updates_too(void **state)
 {
     static const int offsets[] = {1, 0, 2000, 1950, 0, 3000};
     struct fixture *fixture = *state;
-    applied(fixture, create("x", "*", "n", true));
+    applied(fixture, create("x", "*", "$.n", true));
     renumber(fixture, 0);
     fixture_flush(fixture);
     fixture->options.memtable_entries_max = 10;
@@ -497,10 +455,11 @@ static Strongroom__Command *random_change(uint64_t *seed)
     int item = (int)(fixture_random(seed) % 6);
     const char *subject = text("p/%d/", person);
     const char *key = text("%s%0*d", subject, item < 2 ? 600 : 1, item);
-    const char *number = text("%d", (int)(fixture_random(seed) % 60));
+    char *value = commands_alloc(INDEX_VALUE_BYTES);
+    index_write_value(value, (long)(fixture_random(seed) % 60));
     switch (fixture_random(seed) % 40) {
     case 0:
-        return create("x", "p/*/*", "n", false);
+        return create("x", "p/*/*", "$.n", false);
     case 1:
         return item < 2 ? drop("x") : hide(subject);
     case 2:
@@ -512,15 +471,18 @@ static Strongroom__Command *random_change(uint64_t *seed)
     case 5:
         return item < 2 ? revoke_lease(1) : grant(1, 60);
     case 6:
-        return under_lease(put(record(key, number)), 1);
+        return under_lease(put_text(key, value), 1);
     case 7:
         return put_text(key, "not JSON");
     case 8 ... 10:
         return cancel(subject);
     case 11 ... 15:
         return advance((uint32_t)item * 60);
+    case 16:
+        return item < 1 ? drop("compound")
+                        : create("compound", "p/*/*", "$.p[*].c;T$.p[*].t|$.p[*].d", false);
     default:
-        return put(record(key, number));
+        return put_text(key, value);
     }
 }
 
@@ -529,7 +491,7 @@ static void indexes_equal_scans_after_random_changes(void **state)
     struct fixture *fixture = *state;
     uint64_t seed = 51;
     fixture->options.memtable_entries_max = 6; /* so that flushes defer deletions */
-    applied(fixture, create("unique", "p/", "n", true));
+    applied(fixture, create("unique", "p/", "$.n", true));
     fixture_flush(fixture);
     for (int i = 0; i < 1500; i++) {
         (void)apply(fixture, encrypted(fixture, random_change(&seed)));
@@ -547,16 +509,6 @@ static void indexes_equal_scans_after_random_changes(void **state)
     assert_true(stored_rows(fixture) > 20);
     assert_int_equal(sr_scrub_all(fixture->store, &(struct sr_err){0}), SR_OK);
 }
-
-static int start(void **state)
-{
-    commands_setup(state);
-    applied(*state, policy_init("cluster.administrators[0]=ada cluster.administrators[1]=bob "
-                                "erasure.subjects[0]=p/*/ erasure.grace_period=1s"));
-    return 0;
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, start, teardown)
 
 int main(void)
 {
