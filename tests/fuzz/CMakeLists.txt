@@ -80,3 +80,7 @@ target_link_options(fuzz_client PRIVATE -fsanitize=fuzzer)
 add_executable(fuzz_index fuzz_index.c)
 target_link_libraries(fuzz_index PRIVATE sr_state)
 target_link_options(fuzz_index PRIVATE -fsanitize=fuzzer)
+
+add_executable(fuzz_json_path fuzz_json_path.c)
+target_link_libraries(fuzz_json_path PRIVATE sr_policy)
+target_link_options(fuzz_json_path PRIVATE -fsanitize=fuzzer)
