@@ -292,6 +292,9 @@ enum sr_retry_class {
       "strongroom: the node belongs to another cluster")                                           \
     X(PAGE_TOKEN, INVALID_ARGUMENT, BY_CODE,                                                       \
       "strongroom: page_token: it is not from this request")                                       \
+    X(REVISION_BOUNDS, INVALID_ARGUMENT, BY_CODE,                                                  \
+      "strongroom: a revision is negative, or the lower bound exceeds the upper bound")            \
+    X(TIME_BOUNDS, INVALID_ARGUMENT, BY_CODE, "strongroom: min_time_ms: it exceeds max_time_ms")   \
     X(COMPRESSION_INVALID, INTERNAL, BY_CODE, "strongroom: invalid sizes of compressed values")    \
     X(POLICY_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: invalid change to the policy")       \
     X(POLICY_UNKNOWN, UNAVAILABLE, WHEN_READY,                                                     \

@@ -39,7 +39,8 @@ static void add_row(struct output_table *table, const struct strongroom_change *
 }
 
 /* Prints the pages. Returns how many changes they had; ctx->result is that of the last call. */
-static int64_t print_pages(struct command_context *ctx, bool has_values)
+static int64_t print_pages(struct command_context *ctx, const struct strongroom_bounds *bounds,
+                           bool has_values)
 {
     struct strongroom_options options = ctx->options;
     int64_t limit = options.limit > 0 ? options.limit : INT64_MAX;
@@ -48,9 +49,10 @@ static int64_t print_pages(struct command_context *ctx, bool has_values)
     SR_AUTO(sr_buf_close) struct sr_buf token = {0};
     int64_t printed = 0;
     options.flags |= has_values ? 0 : STRONGROOM_KEYS_ONLY;
+    options.flags |= option_is_set(ctx, "--oldest-first") ? STRONGROOM_OLDEST_FIRST : 0;
     do {
         options.limit = limit - printed < PAGE_CHANGES_MAX ? limit - printed : PAGE_CHANGES_MAX;
-        (void)strongroom_history(client, command_arg(ctx, 0), text_of(&token), &options,
+        (void)strongroom_history(client, command_arg(ctx, 0), bounds, text_of(&token), &options,
                                  command_result(ctx));
         for (size_t i = 0; i < ctx->result->change_count; i++, printed++) {
             if (output_is_json()) {
@@ -65,20 +67,47 @@ static int64_t print_pages(struct command_context *ctx, bool has_values)
     return printed;
 }
 
+static int parse_bounds(struct command_context *ctx, struct strongroom_bounds *ret)
+{
+    const char *since = option_text(ctx, "--since", NULL);
+    const char *until = option_text(ctx, "--until", NULL);
+    *ret = (struct strongroom_bounds){.min_revision = option_number(ctx, "--min-revision", 0),
+                                      .max_revision = option_number(ctx, "--max-revision", 0)};
+    if ((since != NULL && !sr_rfc3339_parse_bound(since, false, &ret->min_time_ms)) ||
+        (until != NULL && !sr_rfc3339_parse_bound(until, true, &ret->max_time_ms))) {
+        return command_usage(ctx, "--since and --until must be a date, or a time with a zone, such "
+                                  "as 2026-11-23T14:00:00Z");
+    }
+    if (until != NULL && ret->max_time_ms == 0) {
+        ret->max_time_ms = 1; /* 0 would mean no bound */
+    }
+    if (until != NULL && ret->min_time_ms > ret->max_time_ms) {
+        return command_usage(ctx, "--since is later than --until");
+    }
+    return ret->max_revision > 0 && ret->min_revision > ret->max_revision
+               ? command_usage(ctx, "--min-revision exceeds --max-revision")
+               : EXIT_DONE;
+}
+
 static int show_history(struct command_context *ctx)
 {
     bool has_values = option_is_set(ctx, "--values");
     if (has_values && !output_is_json()) {
         return command_usage(ctx, "--values requires --json; or use `get KEY --revision N`");
     }
-    int64_t printed = print_pages(ctx, has_values);
+    struct strongroom_bounds bounds;
+    if (parse_bounds(ctx, &bounds) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    int64_t printed = print_pages(ctx, &bounds, has_values);
     if (ctx->result->code != STRONGROOM_OK) {
         return command_fail(ctx);
     }
-    return printed > 0 ? EXIT_DONE
-                       : output_failure(ctx->command, EXIT_NOT_FOUND,
-                                        "check the key; older changes are only in backups",
-                                        "no change is retained");
+    return printed > 0
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_NOT_FOUND,
+                                "check the key and the bounds; older changes are only in backups",
+                                "no change is retained");
 }
 
 const struct command history_commands[] = {
@@ -88,6 +117,13 @@ const struct command history_commands[] = {
             "3 if there is no change.\n"
             "`strongroom get KEY --revision N` or `--at TIME` prints a value of that time.",
             OPTIONS(OPTION("--prefix", "all keys that start with KEY, including deleted ones"),
+                    OPTION("--since TIME", "only changes from this time or date (in UTC) on"),
+                    OPTION("--until TIME", "only changes up to this time or date, inclusive"),
+                    OPTION("--min-revision N", "only changes from this revision on", .min = 1,
+                           .max = INT64_MAX),
+                    OPTION("--max-revision N", "only changes up to this revision, inclusive",
+                           .min = 1, .max = INT64_MAX),
+                    OPTION("--oldest-first", "list each record's oldest change first"),
                     OPTION("--limit N", "list at most N changes", .min = 1, .max = INT64_MAX),
                     OPTION("--values", "include the values; requires --json")),
             REMOTE_OPTIONS),

@@ -118,10 +118,10 @@ static int write_history(struct subject_export *export)
     int code = EXIT_DONE;
     do {
         struct strongroom_bytes token = page != NULL ? page->page_token : strongroom_text("");
-        bool has_values = strongroom_history(ctx->client, subject, token, &all,
+        bool has_values = strongroom_history(ctx->client, subject, NULL, token, &all,
                                              command_result(ctx)) == STRONGROOM_OK;
         if (records_is_unreadable(ctx->result)) { /* one such value fails its entire page */
-            (void)strongroom_history(ctx->client, subject, token, &keys, command_result(ctx));
+            (void)strongroom_history(ctx->client, subject, NULL, token, &keys, command_result(ctx));
         }
         if (ctx->result->code != STRONGROOM_OK) {
             code = command_fail(ctx);

@@ -58,6 +58,32 @@ func (c *Client) GetAt(ctx context.Context, key string, at time.Time,
 // History yields the retained changes of each key, newest first. It ends after an error. The options are WithPrefix,
 // WithRange, WithFromKey, WithKeysOnly, and WithLimit, which sets the size of a page.
 func (c *Client) History(ctx context.Context, key string, options ...clientv3.OpOption) iter.Seq2[Change, error] {
+	return c.HistoryWithin(ctx, key, HistoryQuery{}, options...)
+}
+
+// HistoryQuery selects a part of the history, and its order. Each bound is inclusive, and a zero value means none.
+type HistoryQuery struct {
+	MinRevision, MaxRevision int64
+	Since, Until             time.Time
+	OldestFirst              bool // for each key; the keys always ascend
+}
+
+func (q HistoryQuery) appendTo(request message) message {
+	request = request.number(6, uint64(q.MinRevision)).number(7, uint64(q.MaxRevision)).
+		number(8, uint64(max(q.Since.UnixMilli(), 0)))
+	if !q.Until.IsZero() {
+		request = request.number(9, uint64(max(q.Until.UnixMilli(), 1))) // 0 would mean no bound
+	}
+	if q.OldestFirst {
+		request = request.number(10, 1)
+	}
+	return request
+}
+
+// HistoryWithin is like History, for the changes that the query selects. It fails with the code InvalidArgument if a
+// lower bound exceeds its upper bound.
+func (c *Client) HistoryWithin(ctx context.Context, key string, query HistoryQuery,
+	options ...clientv3.OpOption) iter.Seq2[Change, error] {
 	op := clientv3.OpGet(key, options...)
 	return func(yield func(Change, error) bool) {
 		for token := ""; ; {
@@ -66,7 +92,7 @@ func (c *Client) History(ctx context.Context, key string, options ...clientv3.Op
 			if !op.IsKeysOnly() {
 				request = request.number(4, 1)
 			}
-			page, err := c.callWithKeys(ctx, methodHistoryList, request)
+			page, err := c.callWithKeys(ctx, methodHistoryList, query.appendTo(request))
 			if err != nil {
 				yield(Change{}, clientv3.ContextError(ctx, err))
 				return

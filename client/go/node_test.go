@@ -89,6 +89,18 @@ func TestHistoryAndTime(t *testing.T) {
 	put := changes[1]
 	equal(t, fmt.Sprintf("%v %s %d %s %s", changes[0].Deleted, put.Record.Value, put.Size, put.OnBehalfOf, put.Purpose),
 		"true rest 4 Zoë 李 care")
+	revisions := func(query HistoryQuery) (found []int64) {
+		for change, err := range client.HistoryWithin(ctx, "plan", query, clientv3.WithLimit(1)) {
+			found = append(found, must(change, err).Record.ModRevision)
+		}
+		return found
+	}
+	written, deleted := put.Record.ModRevision, changes[0].Record.ModRevision
+	for query, expected := range map[HistoryQuery][]int64{{OldestFirst: true}: {written, deleted},
+		{MinRevision: deleted}: {deleted}, {MaxRevision: written}: {written},
+		{Since: changes[0].Time}: {deleted}, {Until: put.Time}: {written}} {
+		equal(t, fmt.Sprint(revisions(query)), fmt.Sprint(expected))
+	}
 	_, invalid := client.Put(WithOnBehalfOf(ctx, "two\nlines"), "plan", "")
 	equal(t, status.Code(invalid), codes.InvalidArgument)
 	equal(t, string(must(client.GetAt(ctx, "plan", put.Time)).Kvs[0].Value), "rest")

@@ -156,14 +156,18 @@ enum strongroom_code strongroom_delete(struct strongroom *client, struct strongr
 enum strongroom_code strongroom_revision_at(struct strongroom *client, uint64_t time_ms,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
-/* Reads one page of the retained changes of @key, newest first. With a range, it does so for each
- * key in order, including deleted ones. Pass an empty @page_token at first, and then that of the
- * previous result while `more` is set. A page may be shorter than the limit, or even empty.
- * - Options: a range, limit (default 100), KEYS_ONLY.
+/* Reads one page of the retained changes of @key within @bounds (NULL: all), newest first. With a
+ * range, it does so for each key in order, including deleted ones. Pass an empty @page_token at
+ * first, and then that of the previous result while `more` is set. A page may be shorter than the
+ * limit, or even empty.
+ * - Options: a range, limit (default 100), KEYS_ONLY, OLDEST_FIRST.
  * - Result: changes, more, page_token, revision; in `number`, the revision up to which older
  *   changes have been compacted, or 0.
- * - Errors: COMPACTED, if that happened to the revision of the first page. */
+ * - Errors: COMPACTED, if that happened to the revision of the first page or, with OLDEST_FIRST, to
+ *   the next change; INVALID if a lower bound exceeds its upper bound, or if @page_token is from
+ *   other bounds or the other order. */
 enum strongroom_code strongroom_history(struct strongroom *client, struct strongroom_bytes key,
+                                        const struct strongroom_bounds *bounds,
                                         struct strongroom_bytes page_token,
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret);

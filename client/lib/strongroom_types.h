@@ -143,6 +143,15 @@ struct strongroom_change {
     const char *purpose;
 };
 
+/* Selects a part of the history. Each bound is inclusive, and 0 means none. */
+struct strongroom_bounds {
+    int64_t min_revision;
+    int64_t max_revision;
+    uint64_t min_time_ms; /* since 1970 UTC */
+    uint64_t max_time_ms;
+    uint64_t reserved[2];
+};
+
 /* The result of one operation of a transaction. The fields are as in struct strongroom_result. */
 struct strongroom_response {
     const struct strongroom_record *records;
@@ -266,7 +275,9 @@ enum strongroom_flag {
     STRONGROOM_FAIL_FAST = 1 << 9,
     /* For any write: executing it twice is harmless, even after a later write. It gets no request
      * ID, and is also resent to etcd. */
-    STRONGROOM_REPEATABLE = 1 << 10
+    STRONGROOM_REPEATABLE = 1 << 10,
+    STRONGROOM_OLDEST_FIRST =
+        1 << 11 /* list the changes of each key in the order of their commits */
 };
 
 #define STRONGROOM_FOREVER UINT32_MAX /* as timeout_ms */

@@ -58,6 +58,7 @@ static void on_history(struct call *call)
 }
 
 enum strongroom_code strongroom_history(struct strongroom *client, struct strongroom_bytes key,
+                                        const struct strongroom_bounds *bounds,
                                         struct strongroom_bytes page_token,
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret)
@@ -71,6 +72,13 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
         request.limit = options->limit;
         request.with_values = (options->flags & STRONGROOM_KEYS_ONLY) == 0;
         request.page_token = binary_of(page_token);
+        request.oldest_first = (options->flags & STRONGROOM_OLDEST_FIRST) != 0;
+        if (bounds != NULL) {
+            request.min_revision = bounds->min_revision;
+            request.max_revision = bounds->max_revision;
+            request.min_time_ms = bounds->min_time_ms;
+            request.max_time_ms = bounds->max_time_ms;
+        }
         call_send(call, SR_METHOD_HISTORY_LIST, CALL_READ, &request.base, on_history);
     }
     return call_run(client, call, ret);

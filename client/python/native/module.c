@@ -23,7 +23,7 @@ static const struct {
     const char *name;
     long value;
 } constants[] = {OPERATIONS(OPERATION) FLAG(PREFIX) FLAG(STALE) FLAG(KEYS_ONLY) FLAG(COUNT_ONLY)
-                     FLAG(DESCENDING) FLAG(PREVIOUS) FLAG(NO_RENEWAL) FLAG(TRY)};
+                     FLAG(DESCENDING) FLAG(PREVIOUS) FLAG(NO_RENEWAL) FLAG(TRY) FLAG(OLDEST_FIRST)};
 
 /* Returns a type that is never freed, or NULL with an exception set. */
 static PyTypeObject *add_type(PyObject *module, PyType_Spec *spec)

@@ -12,12 +12,13 @@ struct arguments {
     struct strongroom_bytes key;
     struct strongroom_bytes value;
     long long number;
-    PyObject *items;       /* a tuple: the steps of a transaction, a query, or a case */
+    PyObject *items;       /* a tuple: the steps of a transaction, a query, bounds, or a case */
     struct handle *handle; /* that the call uses or fills */
     struct strongroom_options options;
     struct strongroom_txn *txn;           /* converted from `items` */
     struct strongroom_query query;        /* likewise */
     const char *values[QUERY_VALUES_MAX]; /* of the query */
+    struct strongroom_bounds bounds;      /* likewise, of the history */
     const char *case_name;                /* likewise, of a legal hold */
 };
 
@@ -139,6 +140,17 @@ static bool convert_items(struct arguments *a)
                PyArg_ParseTuple(a->items, "sss|ssss", &query->index, &query->start, &query->end,
                                 &a->values[0], &a->values[1], &a->values[2], &a->values[3]);
     }
+    if (a->operation == OP_HISTORY) {
+        long long revisions[2] = {0};
+        unsigned long long times_ms[2] = {0};
+        bool is_parsed = count == 0 || PyArg_ParseTuple(a->items, "LLKK", &revisions[0],
+                                                        &revisions[1], &times_ms[0], &times_ms[1]);
+        a->bounds = (struct strongroom_bounds){.min_revision = revisions[0],
+                                               .max_revision = revisions[1],
+                                               .min_time_ms = times_ms[0],
+                                               .max_time_ms = times_ms[1]};
+        return is_parsed;
+    }
     if (a->operation == OP_HOLD || a->operation == OP_HOLD_RELEASE) {
         return count == 0 || PyArg_ParseTuple(a->items, "s", &a->case_name);
     }
@@ -201,7 +213,7 @@ static int start(struct strongroom *client, struct arguments *a,
     case OP_REVISION_AT:
         return strongroom_revision_at(client, (uint64_t)a->number, options, ret);
     case OP_HISTORY:
-        return strongroom_history(client, a->key, a->value, options, ret);
+        return strongroom_history(client, a->key, &a->bounds, a->value, options, ret);
     case OP_GRANT:
         return strongroom_lease_grant(client, a->number, options, ret);
     case OP_RENEW:

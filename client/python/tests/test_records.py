@@ -28,6 +28,12 @@ def test_history_and_erasure(strongroom_client):
     new, old = client.history("care/1/p", page_size=1)
     assert (old.record.value, old.size, old.on_behalf_of, old.purpose) == (b"old", 3, "dr-jones", "care")
     assert new.on_behalf_of == ""
+    assert list(client.history("care/1/p", oldest_first=True, page_size=1)) == [old, new]
+    for bounds, expected in (({"since": new.time}, new), ({"until": old.time}, old),
+                             ({"min_revision": new.record.mod_revision}, new), ({"max_revision": old.record.mod_revision}, old)):
+        assert list(client.history("care/1/p", **bounds)) == [expected]
+    with pytest.raises(errors.Invalid, match="exceeds"):
+        list(client.history("care/1/p", since=new.time, until=old.time))
     assert client.get("care/1/p", at=old.time) == old.record
     assert list(client.list("care/")) == [new.record]
     with pytest.raises(ValueError, match="time zone"):

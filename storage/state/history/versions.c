@@ -5,17 +5,20 @@
  * appear. An erasure destroys the encryption key of a person's records, and so changes all
  * revisions. The token's key epoch lets a later page detect that.
  *
- * A page scans the keys, including deleted ones, and looks up the versions of each from newest to
- * oldest. The cost is one lookup for each put and two for each deletion, however long the history
- * of other keys is.
+ * A page scans the keys, including deleted ones, and looks up the versions of each. From newest to
+ * oldest, the cost is one lookup for each put and two for each deletion, however long the history
+ * of other keys is. A view finds only the newest version up to a revision, so the other order needs
+ * a bisection for each version. So does the time bound at which a key's list starts.
  *
- *    page token: the revision of the first page u64, the highest revision to list next u64,
- *                the key epoch of the first page u32, key
+ *    page token: the revision of the first page u64, the revision to list next u64,
+ *                the key epoch of the first page u32, the selection, key
+ *    selection:  min_revision u64, max_revision u64, min_time_ms u64, max_time_ms u64,
+ *                oldest_first u8
  *
- * A key's list ends with the version that was live at its own compact revision, because older ones
- * are removed at different times on different nodes. It also ends at an erased version, because
- * that erasure covers the older ones too. A deletion is listed only if it cannot be that of an
- * erased record.
+ * A key's oldest listed version is the one that was live at its own compact revision, because older
+ * ones are removed at different times on different nodes. Erased versions are not listed. They are
+ * always a key's oldest, because an erasure covers all earlier ones. A deletion is listed only if
+ * it cannot be that of an erased record.
  *
  * A key's own compact revision can be older than the store's if the policy or a legal hold retains
  * it.
@@ -36,7 +39,8 @@
 /* The API promises this for a request without a limit (proto/history.proto). */
 #define DEFAULT_LIMIT 100
 /* A page is read in one view, so this bounds how long it blocks its thread, whatever the limit. */
-#define PAGE_WORK ((size_t)4 * SR_READ_BATCH_KEYS)
+#define PAGE_WORK       ((size_t)4 * SR_READ_BATCH_KEYS)
+#define SELECTION_BYTES (4 * 8 + 1)
 
 struct page {
     const Strongroom__V1__HistoryRequest *request;
@@ -49,9 +53,16 @@ struct page {
     struct sr_retention retention;
     int64_t compacted; /* the compact revision of the current key */
     struct sr_read_guard guard;
+    uint8_t selection[SELECTION_BYTES];
+    /* The inclusive upper bounds, also if the request has none. */
+    int64_t max_revision;
+    uint64_t max_time_ms;
 };
 
-/* Ends the page, so that the next one continues with the versions of @key up to @revision. Returns
+/* Where the list of a key starts, if not at the revision that a token names. */
+#define FROM_START (-1)
+
+/* Ends the page, so that the next one continues with the versions of @key from @revision. Returns
  * SR_AGAIN, which stops all loops, and which sr_versions_list turns into SR_OK. */
 static int end_page(const struct page *page, struct sr_bytes key, int64_t revision)
 {
@@ -59,6 +70,7 @@ static int end_page(const struct page *page, struct sr_bytes key, int64_t revisi
     sr_buf_append_u64(page->body, (uint64_t)page->revision);
     sr_buf_append_u64(page->body, (uint64_t)revision);
     sr_buf_append_u32(page->body, page->guard.key_epoch);
+    sr_buf_append(page->body, page->selection, sizeof(page->selection));
     sr_buf_append(page->body, key.data, key.size);
     sr_response_end(page->body, token);
     return SR_AGAIN;
@@ -116,47 +128,162 @@ static int check_deletion(struct page *page, struct sr_bytes key,
     return sr_view_check_erased(view, key, &deleted, deleted.mod_revision, &page->work, err);
 }
 
-/* Finds the newest version up to @revision. SR_NOT_FOUND: there is none that may be listed. A
- * listing without values decrypts nothing, so it would not notice an erasure without this check. */
-static int find_version(struct page *page, struct sr_bytes key, int64_t revision,
-                        struct sr_view *view, struct sr_version *version, struct sr_err *err)
+/* Whether @version may be listed. SR_NOT_FOUND: it may not. A listing without values decrypts
+ * nothing, so it would not notice an erasure without this check. */
+static int check_version(struct page *page, struct sr_bytes key, const struct sr_version *version,
+                         struct sr_err *err)
 {
-    SR_TRY(sr_view_get_any(view, key, revision, version, err));
-    return version->tombstone
-               ? check_deletion(page, key, version, err)
-               : sr_view_check_erased(view, key, version, version->mod_revision, &page->work, err);
+    return version->tombstone ? check_deletion(page, key, version, err)
+                              : sr_view_check_erased(page->view, key, version,
+                                                     version->mod_revision, &page->work, err);
 }
 
-/* Lists the versions of @key up to @revision. SR_AGAIN: the page is full. */
+/* Lists @version. SR_NOT_FOUND: it is erased. SR_AGAIN: the page is full, and the next one starts
+ * with it. */
+static int list_version(struct page *page, struct sr_bytes key, const struct sr_version *version,
+                        struct sr_err *err)
+{
+    size_t size = page->body->size;
+    int status = check_version(page, key, version, err);
+    /* A full page ends only once another version is found, so that it gets no needless token. */
+    if (status == SR_OK && page->left == 0) {
+        return end_page(page, key, version->mod_revision);
+    }
+    if (status == SR_OK) {
+        status = pack_version(page, key, version, err);
+        sr_work_spend_key(&page->work, key);
+    }
+    /* Remove the start of a version that could not be packed. */
+    page->body->size = status == SR_OK ? page->body->size : size;
+    /* A version takes up to two lookups, which are charged even if nothing was listed. */
+    sr_work_spend(&page->work, 2);
+    return status;
+}
+
+/* Sets @ret to the lowest revision of a version of @key that compaction has left. */
+static int find_lowest(struct page *page, struct sr_bytes key, int64_t *ret, struct sr_err *err)
+{
+    struct sr_version live;
+    page->compacted = sr_view_compact_revision(page->view);
+    SR_TRY(sr_key_compact_revision(page->view, page->retention, key, &page->compacted, err));
+    *ret = 1;
+    if (page->compacted <= 0) {
+        return SR_OK;
+    }
+    int status = sr_view_get_any(page->view, key, page->compacted, &live, err);
+    sr_work_spend(&page->work, sr_key_weight(key));
+    *ret = status == SR_OK && !live.tombstone ? live.mod_revision : page->compacted + 1;
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Sets @ret to a revision up to max_revision that separates the versions of @key that were
+ * committed by @time_ms from the later ones. Commit times never decrease, so this bisects. Stepping
+ * through the versions would make a short period of a long history cost as much as all of it. */
+static int find_time(struct page *page, struct sr_bytes key, uint64_t time_ms, int64_t *ret,
+                     struct sr_err *err)
+{
+    int64_t low = 0;
+    int64_t high = page->max_revision;
+    /* The first two probes decide the common cases: no later version, or only one. */
+    for (int probes = 0; low < high; probes++) {
+        int64_t at = probes < 2 ? high : high - (high - low) / 2;
+        struct sr_version version;
+        int status = sr_view_get_any(page->view, key, at, &version, err);
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+        sr_work_spend(&page->work, sr_key_weight(key));
+        if (status == SR_OK && version.time_ms > time_ms) {
+            high = version.mod_revision - 1;
+        } else {
+            low = at;
+        }
+    }
+    *ret = low;
+    return SR_OK;
+}
+
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static bool is_within_bounds(const struct page *page, const struct sr_version *version)
+{
+    return version->mod_revision >= page->request->min_revision &&
+           version->mod_revision <= page->max_revision &&
+           version->time_ms >= page->request->min_time_ms && version->time_ms <= page->max_time_ms;
+}
+
+/* Both orders handle the first version that they find even if the search has used up the work.
+ * Otherwise, a page for a very long key could end where it began. */
+static int list_newest_first(struct page *page, struct sr_bytes key, int64_t revision,
+                             int64_t lowest, struct sr_err *err)
+{
+    if (revision == FROM_START) {
+        revision = page->max_revision;
+        if (page->request->max_time_ms != 0) {
+            SR_TRY(find_time(page, key, page->max_time_ms, &revision, err));
+        }
+    }
+    for (bool is_first = true; revision >= lowest; is_first = false) {
+        struct sr_version version;
+        SR_TRY(sr_view_get_any(page->view, key, revision, &version, err));
+        if (version.mod_revision < lowest || !is_within_bounds(page, &version)) {
+            break;
+        }
+        if (!is_first && page->work.left == 0) {
+            return end_page(page, key, version.mod_revision);
+        }
+        /* An erased version ends the list, since all older ones are erased too. */
+        SR_TRY(list_version(page, key, &version, err));
+        revision = version.mod_revision - 1;
+    }
+    return SR_OK;
+}
+
+static int list_oldest_first(struct page *page, struct sr_bytes key, int64_t revision,
+                             int64_t lowest, struct sr_err *err)
+{
+    if (revision == FROM_START) {
+        int64_t too_early = 0;
+        if (page->request->min_time_ms != 0) {
+            SR_TRY(find_time(page, key, page->request->min_time_ms - 1, &too_early, err));
+        }
+        revision = larger(larger(lowest, page->request->min_revision), too_early + 1);
+    } else if (revision < lowest) {
+        /* The token's version was compacted since the previous page. In the other order, that only
+         * ends the list earlier. Here it would leave a gap that the client cannot see. */
+        return sr_reject(err, SR_API_COMPACTED);
+    }
+    for (bool is_first = true; revision <= page->max_revision; is_first = false) {
+        struct sr_version version;
+        SR_TRY(sr_view_get_oldest(page->view, key, revision, &page->work, &version, err));
+        if (version.mod_revision == 0 || !is_within_bounds(page, &version)) {
+            break;
+        }
+        if (!is_first && page->work.left == 0) {
+            return end_page(page, key, version.mod_revision);
+        }
+        /* An erased version is skipped, since its subject may have been written again. */
+        int status = list_version(page, key, &version, err);
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+        revision = version.mod_revision + 1;
+    }
+    return SR_OK;
+}
+
+/* Lists the versions of @key from @revision, which may be FROM_START, or 0 if none is left.
+ * SR_AGAIN: the page is full. */
 static int list_key(struct page *page, struct sr_bytes key, int64_t revision, struct sr_err *err)
 {
-    struct sr_view *view = page->view;
     /* The lookups below find any key. So internal keys, and those that are hidden while they wait
      * for an erasure, must be excluded here. */
-    int status =
-        sr_view_hides(view, key) == NULL && !sr_key_is_internal(key) ? SR_OK : SR_NOT_FOUND;
-
-    page->compacted = sr_view_compact_revision(view);
-    SR_TRY(sr_key_compact_revision(view, page->retention, key, &page->compacted, err));
-    while (status == SR_OK && revision > 0 && revision >= page->compacted) {
-        struct sr_version version;
-        size_t size = page->body->size;
-        status = find_version(page, key, revision, view, &version, err);
-        /* A full page ends only once another version is found, so that it gets no needless
-         * token. */
-        if (status == SR_OK && (page->left == 0 || page->work.left == 0)) {
-            return end_page(page, key, revision);
-        }
-        if (status == SR_OK) {
-            revision = version.mod_revision - 1;
-            status = pack_version(page, key, &version, err);
-            sr_work_spend_key(&page->work, key);
-        }
-        /* Remove the start of a version that could not be packed. */
-        page->body->size = status == SR_OK ? page->body->size : size;
-        /* A version takes up to two lookups, which are charged even if nothing was listed. */
-        sr_work_spend(&page->work, 2);
+    if (sr_view_hides(page->view, key) != NULL || sr_key_is_internal(key) || revision == 0) {
+        return SR_OK;
     }
+    int64_t lowest;
+    SR_TRY(find_lowest(page, key, &lowest, err));
+    int status = page->request->oldest_first ? list_oldest_first(page, key, revision, lowest, err)
+                                             : list_newest_first(page, key, revision, lowest, err);
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
@@ -182,7 +309,11 @@ static int list_keys(struct page *page, const struct sr_interval *interval,
             return SR_OK;
         }
         SR_TRY(status);
-        SR_TRY(list_key(page, key, page->revision, err));
+        SR_TRY(list_key(page, key, FROM_START, err));
+        /* The searches cost work even for a key that has no version within the bounds. */
+        if (page->work.left == 0) {
+            return end_page(page, key, 0);
+        }
     }
 }
 
@@ -197,6 +328,27 @@ static int list_page(struct page *page, const struct sr_interval *interval, bool
     if (interval->end.size > 0 && !sr_interval_is_empty(interval)) {
         SR_TRY(list_keys(page, interval, resumes ? key : NULL, err));
     }
+    return SR_OK;
+}
+
+/* Checks the bounds and the order of the request, and copies them to @page. */
+static int select_versions(struct page *page, struct sr_err *err)
+{
+    const Strongroom__V1__HistoryRequest *request = page->request;
+    int64_t max_revision = request->max_revision != 0 ? request->max_revision : INT64_MAX;
+    page->max_revision = max_revision < page->revision ? max_revision : page->revision;
+    page->max_time_ms = request->max_time_ms != 0 ? request->max_time_ms : UINT64_MAX;
+    if (request->min_revision < 0 || request->min_revision > max_revision) {
+        return sr_reject(err, SR_API_REVISION_BOUNDS);
+    }
+    if (request->min_time_ms > page->max_time_ms) {
+        return sr_reject(err, SR_API_TIME_BOUNDS);
+    }
+    sr_put_u64(page->selection, (uint64_t)request->min_revision);
+    sr_put_u64(page->selection + 8, (uint64_t)request->max_revision);
+    sr_put_u64(page->selection + 16, request->min_time_ms);
+    sr_put_u64(page->selection + 24, request->max_time_ms);
+    page->selection[32] = request->oldest_first != 0;
     return SR_OK;
 }
 
@@ -217,15 +369,21 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
                         .left = request->limit > 0 ? request->limit : DEFAULT_LIMIT,
                         .revision =
                             resumes ? (int64_t)sr_read_u64(&token) : sr_view_revision(view)};
-    int64_t revision = resumes ? (int64_t)sr_read_u64(&token) : page.revision;
+    int64_t revision = resumes ? (int64_t)sr_read_u64(&token) : FROM_START;
     uint32_t key_epoch = resumes ? sr_read_u32(&token) : 0;
+    struct sr_bytes selection =
+        resumes ? sr_read_bytes(&token, SELECTION_BYTES) : (struct sr_bytes){0};
     struct sr_bytes key = resumes ? sr_read_bytes(&token, sr_reader_left(&token)) : interval.begin;
 
+    SR_TRY(select_versions(&page, err));
     /* Only the interval is authorized, so the token's key must be in it. The token needs no
      * signature: its other fields only select among readable versions, or decide whether an erasure
-     * fails the listing. A revision beyond the view's would let later writes appear. */
-    if (resumes && (token.failed || page.revision < 1 || page.revision > sr_view_revision(view) ||
-                    revision > page.revision || !sr_interval_contains(&interval, key))) {
+     * fails the listing. A revision beyond the view's would let later writes appear. Under another
+     * selection, the position would skip or repeat versions. */
+    if (resumes &&
+        (token.failed || page.revision < 1 || page.revision > sr_view_revision(view) ||
+         revision < 0 || revision > page.revision || !sr_interval_contains(&interval, key) ||
+         !sr_bytes_equal(selection, (struct sr_bytes){page.selection, SELECTION_BYTES}))) {
         return sr_reject(err, SR_API_PAGE_TOKEN);
     }
     /* A compaction since the first page may have removed versions that the listing still needs,

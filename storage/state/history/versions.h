@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Lists the versions of keys, for History.List (proto/history.proto). A Range shows one revision,
- * and a Watch reads the events of all keys. This lists each key's puts and deletes from newest to
- * oldest, at a cost that does not depend on the history of other keys. It includes history that is
- * retained beyond a compaction, and omits the records of persons who are erased or wait for that.
+ * and a Watch reads the events of all keys. This lists each key's puts and deletes within bounds,
+ * in either order, at a cost that does not depend on the history of other keys. It includes history
+ * that is retained beyond a compaction, and omits the records of persons who are erased or wait for
+ * that.
  */
 #ifndef SR_STORAGE_STATE_HISTORY_VERSIONS_H
 #define SR_STORAGE_STATE_HISTORY_VERSIONS_H
@@ -21,11 +22,16 @@
  * state, so the node keeps nothing between pages. It fixes the revision of the first page, so that
  * later writes do not appear.
  *
- * Rejects the request (proto/rejection.h) with PAGE_TOKEN if the token is malformed or outside the
- * authorized interval, with COMPACTED if its revision is gone, or with READ_ERASED if the page
- * meets a record that was hidden or erased since the first page. In the last two cases, continuing
- * would silently omit versions, so the client must start again. Any other error means that the
- * store has failed, or that a value cannot be decoded. Discard @body after any error. */
+ * Rejects the request (proto/rejection.h) with:
+ * - REVISION_BOUNDS or TIME_BOUNDS, if those are invalid;
+ * - PAGE_TOKEN, if the token is malformed, outside the authorized interval, or from other bounds or
+ *   the other order;
+ * - COMPACTED, if the token's revision is gone or, with oldest_first, its next version;
+ * - READ_ERASED, if the page meets a record that was hidden or erased since the first page.
+ *
+ * In the last two cases, continuing would silently omit versions, so the client must start again.
+ * Any other error means that the store has failed, or that a value cannot be decoded. Discard @body
+ * after any error. */
 int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_view *view,
                      bool shows_authors, struct sr_buf *body, struct sr_err *err);
 

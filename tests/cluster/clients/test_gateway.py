@@ -66,6 +66,9 @@ def test_every_method_of_strongroom_has_a_path(connection):
         assert post(connection, "/v3/strongroom/" + path)[0] == 200, path
     revision = post(connection, "/v3/kv/put", {"key": b64("gw/h"), "value": b64("1")})[1]["header"]["revision"]
     [version] = post(connection, "/v3/strongroom/history/list", {"key": b64("gw/h")})[1]["versions"]
+    bounded = {"key": b64("gw/h"), "oldest_first": True, "min_time_ms": version["time_ms"]}
+    assert post(connection, "/v3/strongroom/history/list", bounded)[1]["versions"] == [version]
+    assert "versions" not in post(connection, "/v3/strongroom/history/list", {**bounded, "max_revision": 1})[1]
     assert post(connection, "/v3/strongroom/history/revision-at", {"time_ms": version["time_ms"]})[1]["revision"] == revision
     status, error = post(connection, "/v3/strongroom/history/revision-at", {"time": version["time_ms"]})[:2]
     assert status == 400 and 'unknown field "time"' in error["message"]

@@ -47,9 +47,19 @@ def test_history_and_reads_by_time_survive_a_restore(deployment):
             ("run", 3, False, "app"), (None, 0, True, "app"), ("walk" * 2000, 8000, False, "app"),
             ("rest", 4, False, "app")]
         assert [value_at(cluster, one["time"]) for one in listed] == [one.get("value") for one in listed]
+        for order, step in (([], 1), (["--oldest-first"], -1)):
+            assert changes(cluster, KEY, "--values", *order) == listed[::step]
+            for bounds in (["--since", times[1], "--until", times[3]],
+                           ["--min-revision", str(listed[2]["mod_revision"]), "--max-revision", str(listed[1]["mod_revision"])]):
+                assert changes(cluster, KEY, "--values", *order, *bounds) == listed[1:3][::step]
         return listed
 
     before = check()
+    for bounds in (["--since", "yesterday"], ["--since", times[3], "--until", times[1]], ["--min-revision", "3", "--max-revision", "2"]):
+        assert cluster.strongroom("history", KEY, *bounds, check=False).returncode == 2
+    cluster.strongroom("history", KEY, "--oldest-first", "--min-revision", "4", "--purpose", "bounded")
+    entry = cluster.strongroom("audit", "search", "--key", KEY, "--reads").stdout.splitlines()[-1]
+    assert all(text in entry for text in ("bounded", "history.list", "min_revision=4", "oldest_first"))
     deployment.wait_backed_up()
     assert restore_new_cluster(deployment).returncode == 0
     cluster.start()

@@ -76,6 +76,7 @@ STALE: int
 KEYS_ONLY: int
 COUNT_ONLY: int
 DESCENDING: int
+OLDEST_FIRST: int
 PREVIOUS: int
 NO_RENEWAL: int
 TRY: int

@@ -260,13 +260,20 @@ class Client(SyncDriver):
         """Returns the revision that was current at the time. Raises Compacted if that is no longer retained."""
         return self._revision(0, time, timeout)
 
-    def history(self, key: Data, *, prefix: bool = False, keys_only: bool = False, page_size: int = 100,
+    def history(self, key: Data, *, prefix: bool = False, keys_only: bool = False, oldest_first: bool = False,
+                      min_revision: int = 0, max_revision: int = 0, since: datetime.datetime | None = None,
+                      until: datetime.datetime | None = None, page_size: int = 100,
                       timeout: float | None = None) -> Iterator[Change]:
-        """Yields the retained changes of each key, newest first."""
-        flags = prefix * _native.PREFIX | keys_only * _native.KEYS_ONLY
+        """Yields the retained changes of each key, by default newest first. All bounds are inclusive.
+
+        Raises Invalid if a lower bound exceeds its upper bound.
+        """
+        flags = prefix * _native.PREFIX | keys_only * _native.KEYS_ONLY | oldest_first * _native.OLDEST_FIRST
+        # The time 0 would mean that there is no upper bound.
+        bounds = (min_revision, max_revision, 0 if since is None else ms_of(since), 0 if until is None else max(ms_of(until), 1))
         token = b""
         while token is not None:
-            changes, token = self._call(_native.HISTORY, key, token, flags, timeout, limit=page_size)
+            changes, token = self._call(_native.HISTORY, key, token, flags, timeout, limit=page_size, items=bounds)
             for record, deleted, time_ms, *rest in changes:
                 yield Change(record, deleted, time_of(time_ms), *rest)
 

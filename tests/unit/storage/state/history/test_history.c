@@ -51,10 +51,10 @@ static enum sr_api_error read_page(struct fixture *fixture,
 }
 
 /* Returns all pages, as "key=value@time" for a put and "-key@time" for a delete. */
-static const char *history(struct fixture *fixture, const char *key, const char *end, int64_t limit)
+static const char *history_within(struct fixture *fixture, Strongroom__V1__HistoryRequest request,
+                                  const char *key, const char *end, int64_t limit)
 {
     static char text[512];
-    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     size_t size = 0;
     request.key = data_of(key);
     request.range_end = data_of(end);
@@ -76,6 +76,23 @@ static const char *history(struct fixture *fixture, const char *key, const char 
         request.page_token = page->next_page_token;
     } while (request.page_token.len > 0);
     return text;
+}
+
+/* A request with the given bounds and order. */
+#define WITHIN(...)                                                                                \
+    ((Strongroom__V1__HistoryRequest){                                                             \
+        .base = PROTOBUF_C_MESSAGE_INIT(&strongroom__v1__history_request__descriptor),             \
+        __VA_ARGS__})
+
+static const char *history(struct fixture *fixture, const char *key, const char *end, int64_t limit)
+{
+    return history_within(fixture, WITHIN(.oldest_first = false), key, end, limit);
+}
+
+static const char *oldest_first(struct fixture *fixture, const char *key, const char *end,
+                                int64_t limit)
+{
+    return history_within(fixture, WITHIN(.oldest_first = true), key, end, limit);
 }
 
 static void test_a_time_maps_to_the_last_revision_committed_by_then(void **state)
@@ -126,6 +143,11 @@ static void test_versions_are_listed_newest_first_until_they_are_compacted(void 
     applied(fixture, compact(deleted));
     for (int round = 0; round < 2; round++) {
         assert_string_equal(history(fixture, "a", "c", 2), "a=3@15 -a@14 a=22@12 ");
+        assert_string_equal(oldest_first(fixture, "a", "c", 2), "a=22@12 -a@14 a=3@15 ");
+        /* This bound is below the compact revision, at which the version was live. */
+        assert_string_equal(
+            history_within(fixture, WITHIN(.max_revision = deleted - 1), "a", "c", 2), "a=22@12 ");
+        assert_string_equal(history_within(fixture, WITHIN(.max_time_ms = 11), "a", "c", 2), "");
         fixture_finish_compaction(fixture);
     }
 }
@@ -156,6 +178,142 @@ static void test_a_page_token_is_bound_to_its_range_and_revision(void **state)
     assert_int_equal(read_page(fixture, &request, &page), SR_API_PAGE_TOKEN);
 }
 
+/* Version i is of the key i % 2, and has the revision i + 2. Three in a row share a time. */
+enum { MODEL_VERSIONS = 12 };
+
+static uint64_t model_time(int i)
+{
+    return 10 + (uint64_t)i / 3 * 2;
+}
+
+static void check_against_model(struct fixture *fixture, Strongroom__V1__HistoryRequest request)
+{
+    char expected[512] = "";
+    size_t size = 0;
+    for (int key = 0; key < 2; key++) {
+        for (int step = 0; step < MODEL_VERSIONS; step++) {
+            int i = request.oldest_first ? step : MODEL_VERSIONS - 1 - step;
+            if (i % 2 == key && i + 2 >= request.min_revision && i + 2 <= request.max_revision &&
+                model_time(i) >= request.min_time_ms && model_time(i) <= request.max_time_ms) {
+                size += (size_t)snprintf(expected + size, sizeof(expected) - size, "%c=%c@%d ",
+                                         'a' + key, 'A' + i, (int)model_time(i));
+            }
+        }
+    }
+    assert_string_equal(history_within(fixture, request, "a", "c", 1), expected);
+    assert_string_equal(history_within(fixture, request, "a", "c", 5), expected);
+    commands_reset();
+}
+
+static void test_bounds_select_the_same_versions_in_both_orders(void **state)
+{
+    struct fixture *fixture = *state;
+    for (int i = 0; i < MODEL_VERSIONS; i++) {
+        const char value[] = {(char)('A' + i), 0};
+        assert_int_equal(applied_at(fixture, put_text(i % 2 ? "b" : "a", value), model_time(i)),
+                         i + 2);
+        if (i == MODEL_VERSIONS / 2) {
+            fixture_flush(fixture);
+        }
+    }
+    for (int64_t low = 0; low < 16; low++) {
+        for (int64_t high = low + (low == 0); high < 16; high++) {
+            for (uint64_t since = 9; since < 18; since++) {
+                for (uint64_t until = since; until < 18; until += 3) {
+                    Strongroom__V1__HistoryRequest request =
+                        WITHIN(.min_revision = low, .max_revision = high, .min_time_ms = since,
+                               .max_time_ms = until);
+                    check_against_model(fixture, request);
+                    request.oldest_first = true;
+                    check_against_model(fixture, request);
+                }
+            }
+        }
+    }
+}
+
+/* Returns the token of the first page, in memory that later pages do not reuse. */
+static ProtobufCBinaryData first_token(struct fixture *fixture,
+                                       const Strongroom__V1__HistoryRequest *request)
+{
+    Strongroom__V1__HistoryResponse *page = NULL;
+    assert_int_equal(read_page(fixture, request, &page), SR_API_NONE);
+    ProtobufCBinaryData token = page->next_page_token;
+    assert_true(token.len > 0);
+    token.data = memcpy(commands_alloc(token.len), token.data, token.len);
+    return token;
+}
+
+static void test_a_page_token_is_bound_to_its_bounds_and_order(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__V1__HistoryResponse *page = NULL;
+    applied(fixture, put_text("a", "1"));
+    applied(fixture, put_text("a", "2"));
+    ProtobufCBinaryData token = first_token(fixture, &WITHIN(.key = data_of("a"), .limit = 1));
+    const struct {
+        Strongroom__V1__HistoryRequest request;
+        enum sr_api_error error;
+    } cases[] = {
+        {WITHIN(.limit = 7), SR_API_NONE},
+        {WITHIN(.oldest_first = true), SR_API_PAGE_TOKEN},
+        {WITHIN(.min_revision = 1), SR_API_PAGE_TOKEN},
+        {WITHIN(.max_revision = 9), SR_API_PAGE_TOKEN},
+        {WITHIN(.min_time_ms = 1), SR_API_PAGE_TOKEN},
+        {WITHIN(.max_time_ms = 1), SR_API_PAGE_TOKEN},
+        {WITHIN(.min_revision = -1), SR_API_REVISION_BOUNDS},
+        {WITHIN(.max_revision = -1), SR_API_REVISION_BOUNDS},
+        {WITHIN(.min_revision = 3, .max_revision = 2), SR_API_REVISION_BOUNDS},
+        {WITHIN(.min_time_ms = 3, .max_time_ms = 2), SR_API_TIME_BOUNDS},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        Strongroom__V1__HistoryRequest request = cases[i].request;
+        request.key = data_of("a");
+        request.page_token = token;
+        assert_int_equal(read_page(fixture, &request, &page), cases[i].error);
+    }
+}
+
+static void test_a_compaction_leaves_no_gap_between_ascending_pages(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__V1__HistoryRequest request =
+        WITHIN(.key = data_of("a"), .limit = 1, .oldest_first = true);
+    Strongroom__V1__HistoryResponse *page = NULL;
+    for (int i = 0; i < 4; i++) {
+        applied(fixture, put_text("a", "v"));
+    }
+    request.page_token = first_token(fixture, &request);
+    applied(fixture, compact(3));
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+    assert_int_equal(page->versions[0]->kv->mod_revision, 3);
+    applied(fixture, compact(4));
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_COMPACTED);
+}
+
+/* The scan alone would pass all of these keys in one page. */
+static void test_searches_that_find_nothing_end_a_page(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__V1__HistoryResponse *page = NULL;
+    char key[32];
+    for (int i = 0; i < 3 * 900; i++) {
+        (void)snprintf(key, sizeof(key), "k%d", i % 900);
+        applied_at(fixture, put_text(key, "v"), i < 900 ? 10 : 20);
+        commands_reset();
+    }
+    applied_at(fixture, put_text("kz", "v"), 30);
+    Strongroom__V1__HistoryRequest request =
+        WITHIN(.key = data_of("k"), .range_end = data_of("l"), .min_time_ms = 15, .max_time_ms = 16,
+               .oldest_first = true);
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+    assert_true(page->n_versions == 0 && page->next_page_token.len > 0);
+    assert_string_equal(history_within(fixture, request, "k", "l", 9), "");
+    assert_string_equal(
+        history_within(fixture, WITHIN(.min_time_ms = 25, .oldest_first = true), "k", "l", 9),
+        "kz=v@30 ");
+}
+
 static void test_a_range_of_many_hidden_keys_is_listed_in_batches(void **state)
 {
     struct fixture *fixture = *state;
@@ -182,12 +340,15 @@ static void test_nothing_of_a_hidden_or_erased_subject_is_listed(void **state)
     assert_string_equal(history(fixture, "p/", "p0", 9), "p/1/a=old@10 -p/1/b@12 p/1/b=old@11 ");
     applied(fixture, hide("p/1/"));
     assert_string_equal(history(fixture, "p/1/a", "", 9), "");
+    assert_string_equal(oldest_first(fixture, "p/", "p0", 9), "");
     assert_string_equal(history(fixture, "p/", "p0", 9), "");
     expire_grace_periods(fixture);
     applied(fixture, destroy("p/1/"));
     assert_string_equal(history(fixture, "p/", "p0", 9), "");
     applied_at(fixture, put_text("p/1/a", "new"), 20);
     assert_string_equal(history(fixture, "p/", "p0", 9), "p/1/a=new@20 ");
+    assert_string_equal(oldest_first(fixture, "p/", "p0", 1), "p/1/a=new@20 ");
+    assert_string_equal(history_within(fixture, WITHIN(.max_time_ms = 19), "p/", "p0", 9), "");
 }
 
 static void test_a_fifth_restore_compacts_up_to_the_first(void **state)
@@ -215,7 +376,7 @@ static void test_a_fifth_restore_compacts_up_to_the_first(void **state)
 /* Both the key and the page token come from the client. */
 static void test_a_key_beyond_the_limit_has_no_versions(void **state)
 {
-    enum { TOKEN_HEAD = 20, SIZE = 1024 * 1024 };
+    enum { TOKEN_HEAD = 53, SIZE = 1024 * 1024 };
     struct fixture *fixture = *state;
     Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     Strongroom__V1__HistoryResponse *page = NULL;
@@ -224,6 +385,7 @@ static void test_a_key_beyond_the_limit_has_no_versions(void **state)
     longest[SR_KEY_BYTES_MAX] = 0;
     applied_at(fixture, put_text(longest, "v"), 1);
     int64_t revision = applied_at(fixture, put_text("l", "v"), 2);
+    memset(token, 0, TOKEN_HEAD);
     sr_put_u64(token, (uint64_t)revision);
     sr_put_u64(token + 8, (uint64_t)revision);
     fixture_flush(fixture);
@@ -245,6 +407,10 @@ int main(void)
         subjects_test(test_a_time_maps_to_the_last_revision_committed_by_then),
         subjects_test(test_versions_are_listed_newest_first_until_they_are_compacted),
         subjects_test(test_a_page_token_is_bound_to_its_range_and_revision),
+        subjects_test(test_bounds_select_the_same_versions_in_both_orders),
+        subjects_test(test_a_page_token_is_bound_to_its_bounds_and_order),
+        subjects_test(test_a_compaction_leaves_no_gap_between_ascending_pages),
+        subjects_test(test_searches_that_find_nothing_end_a_page),
         subjects_test(test_a_range_of_many_hidden_keys_is_listed_in_batches),
         subjects_test(test_nothing_of_a_hidden_or_erased_subject_is_listed),
         cmocka_unit_test(test_a_fifth_restore_compacts_up_to_the_first),
