@@ -21,7 +21,8 @@ add_executable(strongroom
     erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c
     history/history.c
     index/find.c index/index.c
-    kv/blob.c kv/export.c kv/export_subject.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
+    kv/blob.c kv/export.c kv/export_file.c kv/export_lines.c kv/export_passes.c kv/export_subject.c
+    kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/subject_set.c kv/txn.c
     lease/lease.c
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_child.c maintenance/dev_node.c maintenance/dev_proxy.c

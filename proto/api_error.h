@@ -295,6 +295,10 @@ enum sr_retry_class {
     X(REVISION_BOUNDS, INVALID_ARGUMENT, BY_CODE,                                                  \
       "strongroom: a revision is negative, or the lower bound exceeds the upper bound")            \
     X(TIME_BOUNDS, INVALID_ARGUMENT, BY_CODE, "strongroom: min_time_ms: it exceeds max_time_ms")   \
+    X(EXPORT_PATTERN, INVALID_ARGUMENT, BY_CODE, "strongroom: pattern: it is not a key pattern")   \
+    X(EXPORT_AFTER, INVALID_ARGUMENT, BY_CODE, "strongroom: after: it is outside the range")       \
+    X(SINCE_COMPACTED, OUT_OF_RANGE, BY_CODE,                                                      \
+      "strongroom: since_revision: it was compacted, or lost in a takeover")                       \
     X(COMPRESSION_INVALID, INTERNAL, BY_CODE, "strongroom: invalid sizes of compressed values")    \
     X(POLICY_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: invalid change to the policy")       \
     X(POLICY_UNKNOWN, UNAVAILABLE, WHEN_READY,                                                     \

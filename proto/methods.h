@@ -201,6 +201,9 @@ enum sr_method_audit {
     X(HISTORY_LIST, "/strongroom.v1.History/List",                                                 \
       V1(history_request), V1(history_response),                                                   \
       "/strongroom/history/list", "history.list", BY_KEYS)                                         \
+    X(HISTORY_EXPORT, "/strongroom.v1.History/Export",                                             \
+      V1(export_request), V1(export_response),                                                     \
+      "/strongroom/history/export", "history.export", BY_KEYS)                                     \
                                                                                                    \
     X(INDEX_FIND, "/strongroom.v1.Index/Find",                                                     \
       V1(find_request), V1(find_response),                                                         \

@@ -57,6 +57,16 @@ enum sr_wire_type {
     X(HISTORY_VERSIONS, strongroom__v1__history_response, versions, 2, LEN)                        \
     X(HISTORY_NEXT_PAGE_TOKEN, strongroom__v1__history_response, next_page_token, 3, LEN)          \
     X(HISTORY_COMPACT_REVISION, strongroom__v1__history_response, compact_revision, 4, VARINT)     \
+    X(EXPORT_ITEMS, strongroom__v1__export_response, items, 2, LEN)                                \
+    X(EXPORT_NEXT_AFTER, strongroom__v1__export_response, next_after, 3, LEN)                      \
+    X(EXPORT_COMPACT_REVISION, strongroom__v1__export_response, compact_revision, 4, VARINT)       \
+    X(EXPORT_EPOCH, strongroom__v1__export_response, epoch, 5, VARINT)                             \
+    X(ITEM_RECORD, strongroom__v1__export_item, record, 1, LEN)                                    \
+    X(ITEM_DELETION, strongroom__v1__export_item, deletion, 2, LEN)                                \
+    X(ITEM_HIDDEN, strongroom__v1__export_item, hidden, 3, LEN)                                    \
+    X(ITEM_ERASED, strongroom__v1__export_item, erased, 4, LEN)                                    \
+    X(OMITTED_SUBJECT, strongroom__v1__omitted_subject, subject, 1, LEN)                           \
+    X(OMITTED_EPOCH, strongroom__v1__omitted_subject, epoch, 2, VARINT)                            \
     X(VERSION_KV, strongroom__v1__version, kv, 1, LEN)                                             \
     X(VERSION_DELETED, strongroom__v1__version, deleted, 2, VARINT)                                \
     X(VERSION_TIME_MS, strongroom__v1__version, time_ms, 3, VARINT)                                \

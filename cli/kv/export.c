@@ -1,182 +1,163 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom export`.
+ * Implements `strongroom export`: reads its options, and reports its result. export.h lists the
+ * other parts.
  */
+#include "cli/kv/export.h"
+
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/audit/audit_log.h"
 #include "cli/backup/source.h"
-#include "cli/kv/blob.h"
 #include "cli/kv/export_subject.h"
 #include "cli/kv/records.h"
 #include "cli/util/outfile.h"
-#include "cli/util/progress.h"
+#include "proto/access_change.h"
+#include "proto/subject.h"
 
-struct range_export {
-    struct command_context *ctx;
-    FILE *out;
-    struct progress progress;
-    json_int_t revision, written, unreadable;
-    struct sr_buf last_key; /* that was written */
-};
-
-/* False: the last result is a failure that ends the export. */
-static bool write_blob(struct range_export *export, const struct strongroom_record *record)
+/* Sets the range to the longer of PREFIX and the pattern's start. The caller needs the permission
+ * to read all of it, and the node scans it. */
+static int choose_range(struct range_export *export)
 {
     struct command_context *ctx = export->ctx;
-    const struct strongroom_options then = {.flags = ctx->options.flags & STRONGROOM_STALE,
-                                            .revision = record->mod_revision};
-    struct strongroom_blob *blob = NULL;
-    bool is_ok = strongroom_blob_open(ctx->client, record->key, &blob, &then,
-                                      command_result(ctx)) == STRONGROOM_OK;
-    if (is_ok) {
-        json_t *line = json_pack("{ss}", "type", "blob");
-        json_object_update_new(line, records_json(record, false));
-        json_object_update_new(line, records_blob_json(ctx->result->blob));
-        output_object_to(export->out, line);
-        is_ok = blob_export_data(ctx, blob, record, export->out);
+    struct strongroom_bytes given = command_arg(ctx, 0);
+    struct sr_bytes prefix = {(const uint8_t *)given.data, given.size};
+    struct sr_bytes literal = {(const uint8_t *)export->pattern, strcspn(export->pattern, "*")};
+    if (option_is_set(ctx, "--keys") && !sr_key_pattern_is_valid(export->pattern)) {
+        return command_usage(ctx, "--keys: must be a pattern such as 'person/*/Patient', in which "
+                                  "a star is an entire segment before a slash");
     }
-    strongroom_blob_close(blob);
-    if (!is_ok && records_is_unreadable(ctx->result)) {
-        records_warn_unreadable(record, ctx->result);
-        export->unreadable++;
-        return true;
+    if (memcmp(prefix.data, literal.data,
+               prefix.size < literal.size ? prefix.size : literal.size) != 0) {
+        return command_usage(ctx, "--keys: no key with this PREFIX can match");
     }
-    return is_ok;
+    prefix = prefix.size < literal.size ? literal : prefix;
+    if (prefix.size == 0) { /* as in etcd, this range has all keys */
+        sr_buf_append_u8(&export->begin, 0);
+        sr_buf_append_u8(&export->end, 0);
+    } else {
+        sr_buf_append(&export->begin, prefix.data, prefix.size);
+        sr_append_prefix_end(prefix, &export->end);
+    }
+    return EXIT_DONE;
 }
 
-/* Writes the records of the last result. False: the export failed. */
-static bool write_batch(struct range_export *export)
-{
-    const struct strongroom_result *batch = SR_TAKE(export->ctx->result);
-    for (size_t i = 0; i < batch->record_count; i++) {
-        if (!strongroom_value_is_blob(batch->records[i].value)) {
-            output_object_to(export->out, records_json(&batch->records[i], true));
-        } else if (!write_blob(export, &batch->records[i])) {
-            strongroom_result_free(batch);
-            return false;
-        }
-        sr_buf_clear(&export->last_key);
-        sr_buf_append(&export->last_key, batch->records[i].key.data, batch->records[i].key.size);
-        export->written++;
-    }
-    if (export->out != stdout || !output_is_terminal()) {
-        progress_add(&export->progress, (int64_t)batch->record_count);
-    }
-    *command_result(export->ctx) = batch;
-    return true;
-}
-
-/* Reads and writes the value of each of @keys that is not written yet. False: the export failed. */
-static bool write_each(struct range_export *export, const struct strongroom_result *keys)
-{
-    struct command_context *ctx = export->ctx;
-    const struct strongroom_options one = {.flags = ctx->options.flags & STRONGROOM_STALE,
-                                           .revision = export->revision};
-    for (size_t i = 0; i < keys->record_count; i++) {
-        struct strongroom_bytes key = keys->records[i].key;
-        if (sr_bytes_compare((struct sr_bytes){(const uint8_t *)key.data, key.size},
-                             sr_buf_bytes(&export->last_key)) <= 0) {
-            continue;
-        }
-        if (strongroom_get(ctx->client, key, &one, command_result(ctx)) == STRONGROOM_OK) {
-            if (!write_batch(export)) {
-                return false;
-            }
-        } else if (records_is_unreadable(ctx->result)) {
-            records_warn_unreadable(&keys->records[i], ctx->result);
-            export->unreadable++;
-        } else {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Writes the range until its end or an error, which is then the last result. */
-static void write_range(struct range_export *export, uint32_t flags)
-{
-    struct command_context *ctx = export->ctx;
-    const struct strongroom_options all = {.flags = ctx->options.flags | STRONGROOM_PREFIX | flags,
-                                           .revision = export->revision};
-    strongroom_stream_close(ctx->stream);
-    if (strongroom_range(ctx->client, command_arg(ctx, 0), &ctx->stream, &all,
-                         command_result(ctx)) != STRONGROOM_OK) {
-        return;
-    }
-    export->revision = ctx->result->revision;
-    export->progress.total = ctx->result->count;
-    bool is_ok = true;
-    while (is_ok && !ferror(export->out) &&
-           strongroom_next(ctx->stream, NULL, command_result(ctx)) == STRONGROOM_OK) {
-        if ((flags & STRONGROOM_KEYS_ONLY) == 0) {
-            is_ok = write_batch(export);
-        } else {
-            const struct strongroom_result *keys = ctx->result;
-            ctx->result = NULL;
-            is_ok = write_each(export, keys);
-            if (ctx->result == NULL) { /* all of them were written before */
-                ctx->result = keys;
-            } else {
-                strongroom_result_free(keys);
-            }
-        }
-    }
-}
-
-static int write_records(void *arg, FILE *out)
+static int write_to_stream(void *arg, FILE *out)
 {
     struct range_export *export = arg;
-    struct command_context *ctx = export->ctx;
+    int code = export_begin(export);
     export->out = out;
-    write_range(export, 0);
-    if (records_is_unreadable(ctx->result)) { /* one such value fails its entire batch */
-        write_range(export, STRONGROOM_KEYS_ONLY);
+    export->rest = export->is_plain ? NULL : out;
+    return code == EXIT_DONE ? export_run(export) : code;
+}
+
+static int report(const struct range_export *export)
+{
+    const struct command_context *ctx = export->ctx;
+    const struct export_state *state = &export->state;
+    char changes[160] = "";
+    char omitted[64] = "";
+    char text[320];
+    if (state->since_revision > 0) {
+        snprintf(changes, sizeof(changes),
+                 "; since revision %lld: %lld deleted, %lld subjects erased", state->since_revision,
+                 state->deletions, state->erased);
     }
-    progress_clear();
-    return ferror(out) || ctx->result->code == STRONGROOM_END ? EXIT_DONE : command_fail(ctx);
+    if (state->omitted > 0) {
+        snprintf(omitted, sizeof(omitted), "; omitted %lld subjects", state->omitted);
+    }
+    snprintf(text, sizeof(text), "exported %lld records of revision %lld%s%s", state->records,
+             state->revision, changes, omitted);
+    /* Plain values have no summary, but the next --since needs the revision. */
+    if (ctx->file != NULL) {
+        output_result(export_summary(export), "%s\n", text);
+    } else if (isatty(STDERR_FILENO) || option_is_set(ctx, "--progress") || export->is_plain ||
+               state->omitted > 0) {
+        fprintf(stderr, "%s\n", text);
+    }
+    if (state->not_plain > 0 && ctx->file != NULL) {
+        output_warning("%lld records or deletions are not JSON values, and are in %s.rest",
+                       state->not_plain, ctx->file);
+    } else if (state->not_plain > 0) {
+        return output_failure(
+            ctx->command, EXIT_FAILED,
+            "the warnings name the keys; with --file, FILE.rest receives them",
+            "the export is incomplete: %lld records or deletions are not JSON values",
+            state->not_plain);
+    }
+    return state->unreadable > 0 ? records_fail_incomplete(ctx, state->unreadable) : EXIT_DONE;
+}
+
+static int export_range(struct command_context *ctx)
+{
+    struct range_export export = {.ctx = ctx,
+                                  .pattern = option_text(ctx, "--keys", ""),
+                                  .is_plain = option_is_set(ctx, "--plain"),
+                                  .state = {.named = json_object()},
+                                  .progress = {.verb = "exported"}};
+    int code = choose_range(&export);
+    if (code == EXIT_DONE) {
+        code = ctx->file != NULL ? export_to_file(&export)
+                                 : outfile_write(ctx->command, NULL, write_to_stream, &export);
+    }
+    code = code == EXIT_DONE ? report(&export) : code;
+    sr_buf_close(&export.begin);
+    sr_buf_close(&export.end);
+    sr_buf_close(&export.state.after);
+    sr_buf_close(&export.state.last_key);
+    sr_buf_close(&export.state.last_subject);
+    json_decref(export.state.named);
+    return code;
 }
 
 static int export_records(struct command_context *ctx)
 {
+    static const char *const range_options[] = {"--keys",   "--since",    "--plain",
+                                                "--resume", "--progress", NULL};
     if (option_is_set(ctx, "--subject")) {
+        for (const char *const *name = range_options; *name != NULL; name++) {
+            if (option_is_set(ctx, *name)) {
+                return command_usage(ctx, "%s cannot be combined with --subject", *name);
+            }
+        }
         return export_subject(ctx);
     }
     if (option_is_set(ctx, "--from") || option_is_set(ctx, "--recovery-key")) {
         return command_usage(ctx, "--from and --recovery-key require --subject");
     }
-    struct range_export export = {
-        .ctx = ctx, .progress = {.verb = "exported"}, .revision = ctx->options.revision};
-    (void)command_client(ctx);
-    int code = outfile_write(ctx->command, ctx->file, write_records, &export);
-    json_int_t revision = export.revision;
-    json_int_t count = export.written;
-    sr_buf_close(&export.last_key);
-    if (code == EXIT_DONE && export.unreadable > 0) {
-        code = records_fail_incomplete(ctx, export.unreadable);
-    } else if (code == EXIT_DONE && ctx->file != NULL) {
-        output_result(json_pack("{sI sI}", "exported", count, "revision", revision),
-                      "exported %lld records of revision %lld\n", count, revision);
-    } else if (code == EXIT_DONE && isatty(STDERR_FILENO)) {
-        fprintf(stderr, "exported %lld records of revision %lld\n", count, revision);
+    if (option_is_set(ctx, "--resume") && ctx->file == NULL) {
+        return command_usage(ctx, "--resume requires --file");
     }
-    return code;
+    return export_range(ctx);
 }
 
 const struct command export_commands[] = {
     COMMAND(
         "export", "[PREFIX]", export_records, "export records as JSON lines",
         "Prints the records whose keys start with PREFIX, at one revision, as JSON lines that "
-        "`strongroom import` reads. Binary data is in base64. An export is not a backup: it is "
+        "`strongroom import` reads. The last line is a summary. Binary data is in base64. An "
+        "export is not a backup: it is "
         "unencrypted, and has no history, users, or leases.\n"
+        "A subject that is hidden or erased is named in a line of the type `omitted`. Delete all "
+        "of its records, "
+        "including those of earlier lines.\n"
         "With --subject, it prints everything about one person instead, for a subject access "
         "request: each retained version of their records and blobs, and who accessed them.\n"
         "If a record cannot be read, it names the key, exports the rest, and exits with a failure.",
-        OPTIONS(OPTION("--file FILE",
-                       "create FILE with mode 0600; it is named FILE.partial until it is complete"),
-                OPTION("--subject SUBJECT", "export this subject, such as person/4711/"),
-                OPTION("--no-audit", "with --subject: omit the accesses in the audit log"),
-                OPTION("--revision N", "export this revision", .min = 1, .max = INT64_MAX),
-                OPTION("--stale", "read from one node, even without a quorum")),
+        OPTIONS(
+            OPTION("--file FILE",
+                   "create FILE with mode 0600; it is named FILE.partial until it is complete"),
+            OPTION("--resume", "continue the export to FILE if one was interrupted"),
+            OPTION("--keys PATTERN",
+                   "only keys that start with a match, such as 'person/*/Patient'"),
+            OPTION("--since POINT",
+                   "only what was written, deleted, or erased after this revision or time"),
+            OPTION("--plain", "write only JSON values, one per line; all else goes to FILE.rest"),
+            OPTION("--progress", "print a line of progress each second, also without a terminal"),
+            OPTION("--subject SUBJECT", "export this subject, such as person/4711/"),
+            OPTION("--no-audit", "with --subject: omit the accesses in the audit log"),
+            OPTION("--revision N", "export this revision", .min = 1, .max = INT64_MAX),
+            OPTION("--stale", "read from one node, even without a quorum")),
         audit_scan_options, audit_moved_options, s3_options, REMOTE_OPTIONS),
     {0}};

@@ -2,6 +2,10 @@
  *
  * Implements `strongroom import`. A file is read twice, so that an invalid line is found before
  * anything is written. A pipe can be read only once.
+ *
+ * An export can retract a subject that was hidden or erased after its records were written. The
+ * first read of a file collects those subjects, and the second skips their records. From a pipe
+ * they are already imported, so the command names the subject, and fails.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -13,6 +17,7 @@
 #include "base/check.h"
 #include "base/hex.h"
 #include "cli/kv/loader.h"
+#include "cli/kv/subject_set.h"
 #include "proto/blob.h"
 #include "storage/encryption/evp.h"
 
@@ -27,7 +32,9 @@ struct pass {
     struct loader *loader; /* NULL: validate only */
     struct progress checked;
     int64_t lines;
-    int64_t leased; /* skipped records */
+    int64_t leased;         /* skipped records */
+    json_t *retracted;      /* the subjects that the first read has found (subject_set.h) */
+    int64_t retracted_late; /* subjects whose records may have been imported */
     struct sr_buf key;
     struct sr_buf value;
     /* The last blob. Its lines of data follow it, in order. */
@@ -120,10 +127,55 @@ static int parse_content(struct pass *pass, const json_t *object, struct sr_err 
                : SR_OK;
 }
 
+/* Processes a line that names an omitted subject or an unreadable key in its member @name. */
+static int process_omission(struct pass *pass, const json_t *object, const char *name,
+                            struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf omitted = {0};
+    SR_TRY(text_from_json(object, name, &omitted, err));
+    /* The export may have noticed it in the middle of a blob. */
+    if (pass->blob_offset < pass->blob_size) {
+        if (omitted.size == 0 || omitted.size > pass->key.size ||
+            memcmp(pass->key.data, omitted.data, omitted.size) != 0) {
+            return sr_err_set(err, SR_INVALID, "the preceding blob is incomplete");
+        }
+        pass->blob_size = pass->blob_offset = 0;
+        sr_buf_clear(&pass->unhashed);
+        sr_buf_clear(&pass->hashes);
+        if (pass->loader != NULL) {
+            loader_abort_blob(pass->loader);
+        }
+    }
+    bool retracts = json_is_true(json_object_get(object, "retracts"));
+    if (pass->loader == NULL) {
+        if (retracts) {
+            subject_set_add(pass->retracted, text_of(&omitted));
+        }
+        return SR_OK;
+    }
+    bool is_late = retracts && !subject_set_covers(pass->retracted, text_of(&omitted));
+    SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
+    text_escape(text_of(&omitted), false, &shown);
+    output_warning("the export omits %.*s%s", (int)shown.size, (const char *)shown.data,
+                   is_late ? ", but earlier lines may have had its records" : "");
+    pass->retracted_late += is_late;
+    return SR_OK;
+}
+
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
+    if (has_type(object, "omitted") || has_type(object, "unreadable")) {
+        return process_omission(pass, object, has_type(object, "omitted") ? "subject" : "key", err);
+    }
     if (pass->blob_offset < pass->blob_size) {
         return process_blob_data(pass, object, err);
+    }
+    if (has_type(object, "summary")) {
+        return SR_OK;
+    }
+    if (has_type(object, "deleted") || has_type(object, "erased")) {
+        return sr_err_set(err, SR_INVALID,
+                          "an import deletes nothing; use `strongroom export` without --since");
     }
     if (json_object_get(object, "deleted") != NULL) { /* the oldest version would be written last */
         return sr_err_set(err, SR_INVALID,
@@ -142,6 +194,8 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         pass->leased++;
     } else if (pass->loader == NULL) {
         progress_add(&pass->checked, 1);
+    } else if (subject_set_covers(pass->retracted, text_of(&pass->key))) {
+        pass->uploads_blob = false;
     } else if (has_type(object, "blob")) {
         pass->uploads_blob = true;
         loader_begin_blob(pass->loader, text_of(&pass->key));
@@ -236,10 +290,11 @@ static int run_pass(struct pass *pass, struct sr_err *err)
                : sr_err_set(err, SR_INVALID, "the last blob is incomplete");
 }
 
-static int import_from(struct command_context *ctx, int fd, const char *name)
+static int import_from(struct command_context *ctx, int fd, const char *name, json_t *retracted)
 {
     struct sr_err err = {0};
-    struct pass check = {.ctx = ctx, .fd = fd, .checked = {.verb = "checked"}};
+    struct pass check = {
+        .ctx = ctx, .fd = fd, .retracted = retracted, .checked = {.verb = "checked"}};
     off_t start = lseek(fd, 0, SEEK_CUR);
     if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
         return output_failure(ctx->command, EXIT_USAGE,
@@ -247,7 +302,7 @@ static int import_from(struct command_context *ctx, int fd, const char *name)
                               name, err.text);
     }
     struct loader loader;
-    struct pass pass = {.ctx = ctx, .fd = fd, .loader = &loader};
+    struct pass pass = {.ctx = ctx, .fd = fd, .retracted = retracted, .loader = &loader};
     loader_open(&loader, ctx, check.checked.done);
     int status = run_pass(&pass, &err);
     if (loader_close(&loader) != EXIT_DONE) {
@@ -265,21 +320,28 @@ static int import_from(struct command_context *ctx, int fd, const char *name)
         output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
                       pass.leased);
     }
-    return EXIT_DONE;
+    return pass.retracted_late == 0
+               ? EXIT_DONE
+               : output_failure(
+                     ctx->command, EXIT_FAILED, "erase the subjects that the warnings name",
+                     "records of %" PRId64 " hidden or erased subjects may have been imported",
+                     pass.retracted_late);
 }
 
 static int import_file(struct command_context *ctx)
 {
     const char *path = ctx->args[0];
-    if (strcmp(path, "-") == 0) {
-        return import_from(ctx, STDIN_FILENO, "standard input");
-    }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_stdin = strcmp(path, "-") == 0;
+    int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return command_usage(ctx, "open %s: %m", path);
     }
-    int code = import_from(ctx, fd, path);
-    close(fd);
+    json_t *retracted = json_object();
+    int code = import_from(ctx, fd, is_stdin ? "standard input" : path, retracted);
+    json_decref(retracted);
+    if (!is_stdin) {
+        close(fd);
+    }
     return code;
 }
 

@@ -138,6 +138,11 @@ void loader_end_blob(struct loader *loader)
     strongroom_blob_close(SR_TAKE(loader->blob));
 }
 
+void loader_abort_blob(struct loader *loader)
+{
+    strongroom_blob_close(SR_TAKE(loader->blob));
+}
+
 int loader_close(struct loader *loader)
 {
     strongroom_blob_close(loader->blob);

@@ -37,6 +37,8 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
 void loader_begin_blob(struct loader *loader, struct strongroom_bytes key);
 void loader_write_blob(struct loader *loader, struct strongroom_bytes data);
 void loader_end_blob(struct loader *loader);
+/* Discards the blob that is being uploaded, if there is one. */
+void loader_abort_blob(struct loader *loader);
 /* Sends the current batch even if it is not full. */
 void loader_flush(struct loader *loader);
 /* Flushes, waits for all responses, and frees the loader. Returns the exit code. */

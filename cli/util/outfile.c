@@ -22,9 +22,10 @@ static int write_and_flush(const char *command, FILE *out, outfile_writer *write
 }
 
 /* Some file systems support only one of these calls. Neither replaces a file. */
-static bool rename_no_replace(const char *from, const char *to)
+bool outfile_rename(const char *from, const char *to)
 {
-    return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 || link(from, to) == 0;
+    return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 ||
+           (link(from, to) == 0 && unlink(from) == 0);
 }
 
 int outfile_write(const char *command, const char *path, outfile_writer *writer, void *arg)
@@ -43,7 +44,7 @@ int outfile_write(const char *command, const char *path, outfile_writer *writer,
         return output_failure(command, EXIT_FAILED, FILE_HINT, "%s: %m", partial);
     }
     int code = write_and_flush(command, out, writer, arg);
-    if (code == EXIT_DONE && (fsync(fileno(out)) != 0 || !rename_no_replace(partial, path))) {
+    if (code == EXIT_DONE && (fsync(fileno(out)) != 0 || !outfile_rename(partial, path))) {
         code = output_failure(command, EXIT_FAILED, FILE_HINT, "%s: %m", path);
     }
     (void)fclose(out);

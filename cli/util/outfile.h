@@ -6,6 +6,7 @@
 #ifndef SR_CLI_OUTFILE_H
 #define SR_CLI_OUTFILE_H
 
+#include <stdbool.h>
 #include <stdio.h>
 
 /* Writes to @out, and stops when ferror(@out) is set. Prints other errors. Returns an exit code. */
@@ -14,5 +15,7 @@ typedef int outfile_writer(void *arg, FILE *out);
 /* Runs @writer on the new file @path, or on standard output if that is NULL. Prints errors in the
  * name of @command, and returns an exit code. */
 int outfile_write(const char *command, const char *path, outfile_writer *writer, void *arg);
+/* Renames a file, unless @to exists. False: errno has the cause. */
+bool outfile_rename(const char *from, const char *to);
 
 #endif

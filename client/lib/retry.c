@@ -154,8 +154,10 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     switch (grpc_code) {
     case SR_GRPC_INVALID_ARGUMENT:
     case SR_GRPC_OUT_OF_RANGE:
-        return error == SR_API_COMPACTED || error == SR_API_TIME_COMPACTED ? STRONGROOM_COMPACTED
-                                                                           : STRONGROOM_INVALID;
+        return error == SR_API_COMPACTED || error == SR_API_TIME_COMPACTED ||
+                       error == SR_API_SINCE_COMPACTED
+                   ? STRONGROOM_COMPACTED
+                   : STRONGROOM_INVALID;
     case SR_GRPC_NOT_FOUND:
         return STRONGROOM_NOT_FOUND;
     case SR_GRPC_PERMISSION_DENIED:

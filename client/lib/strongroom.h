@@ -486,8 +486,8 @@ enum strongroom_code strongroom_get_status(struct strongroom *client,
                                            const struct strongroom_result **ret);
 /* Calls any other @method, such as "/etcdserverpb.Auth/UserAdd", with a packed protobuf @request.
  * With REPEATABLE, it is treated as a read. Otherwise it is a write without a request ID, and is
- * resent only if it had no effect. With FAIL_FAST, a node's rejection is also final. Result:
- * packed. */
+ * resent only if it had no effect. With FAIL_FAST, a node's rejection is also final. With STALE,
+ * a standby may serve it. Result: packed. */
 enum strongroom_code strongroom_call(struct strongroom *client, const char *method,
                                      struct strongroom_bytes request,
                                      const struct strongroom_options *options,

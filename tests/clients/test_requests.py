@@ -229,11 +229,11 @@ def test_an_export_continues_after_an_unreadable_record(cluster, strongroom, pro
     with root.create_blob(f"{subject}a-blob") as letter:
         letter.write(b"corrupt")
     proxy.on_response = lambda _, message, context: b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
-    for words, marked in (([subject], []), (["--subject", subject, "--no-audit"], [f"{subject}a-blob", keys[bad]])):
+    for words in ([subject], ["--subject", subject, "--no-audit"]):
         out = tmp_path / str(len(words))
         done = cluster.strongroom("export", *words, "--file", out, "--endpoints", proxy.tls_endpoint, *STATED,
                                   check=False)
         assert done.returncode == 1 and f"cannot read {keys[bad]}" in done.stderr, done.stderr
         lines = list(map(json.loads, out.read_text().splitlines()))
         assert [line["key"] for line in lines if line.get("value") == "intact"] == keys[:bad] + keys[bad + 1:]
-        assert [line["key"] for line in lines if line.get("type") == "unreadable"] == marked
+        assert [line["key"] for line in lines if line.get("type") == "unreadable"] == [f"{subject}a-blob", keys[bad]]

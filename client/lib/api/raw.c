@@ -49,6 +49,7 @@ enum strongroom_code strongroom_call(struct strongroom *client, const char *meth
         unsigned traits = (options->flags & STRONGROOM_REPEATABLE) != 0
                               ? CALL_REPEATABLE
                               : CALL_CHANGES | CALL_TO_LEADER;
+        traits |= (options->flags & STRONGROOM_STALE) != 0 ? CALL_STALE : 0;
         call_send_packed(call, path, traits | CALL_RAW | CALL_LONG, request, on_packed);
     }
     return call_run(client, call, ret);

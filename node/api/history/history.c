@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Serves the History service. Both methods are linearizable reads, and run in batches like a Range.
+ * Serves the History service. Its methods are reads that run in batches like a Range. They are
+ * linearizable, unless an export requests otherwise.
  */
 #include "node/api/history/history.h"
 
@@ -13,12 +14,14 @@
 #include "proto/shared.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/history/export.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 
-static void start_read(struct sr_api *api, struct api_pending *pending)
+static void start_read(struct sr_api *api, struct api_pending *pending, bool is_serializable)
 {
-    if (pending->call->is_recorded) { /* its audit event is as good as a read index */
+    /* The audit event of a recorded call is as good as a read index. */
+    if (is_serializable || pending->call->is_recorded) {
         api_schedule_read(api, pending);
     } else {
         (void)api_read_index(api, pending);
@@ -88,11 +91,11 @@ static void handle_revision_at(struct sr_api *api, struct sr_call *call, Protobu
     if (pending != NULL) {
         *time_read_of(pending) = (struct time_read){
             .search = {.time_ms = ((Strongroom__V1__RevisionAtRequest *)message)->time_ms}};
-        start_read(api, pending);
+        start_read(api, pending, false);
     }
 }
 
-/* ---- List ---- */
+/* ---- List and Export, which each read one page ---- */
 
 struct list_read {
     struct sr_buf body;
@@ -120,13 +123,17 @@ static bool is_inside_hidden(const struct sr_view *view,
 }
 
 /* @request is NULL if there was no memory to unpack it. */
-static int list_versions(struct sr_api *api, struct api_pending *pending,
-                         const ProtobufCMessage *request, struct sr_view *view, struct sr_err *err)
+static int read_page(struct sr_api *api, struct api_pending *pending,
+                     const ProtobufCMessage *request, struct sr_view *view, struct sr_err *err)
 {
     if (request == NULL) {
         return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
     }
     SR_TRY(sr_reject(err, api_permits_request(api, pending->call, request)));
+    if (request->descriptor == &strongroom__v1__export_request__descriptor) {
+        return sr_export_page((const Strongroom__V1__ExportRequest *)request, view,
+                              &list_read_of(pending)->body, err);
+    }
     if (is_inside_hidden(view, (const void *)request)) {
         return sr_reject(err, SR_API_SUBJECT_HIDDEN);
     }
@@ -142,7 +149,7 @@ static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_
     const ProtobufCMessage *request = api_unpack_request(api, pending->call);
 
     api_access_refresh(api);
-    int status = list_versions(api, pending, request, view, &batch->err);
+    int status = read_page(api, pending, request, view, &batch->err);
     sr_arena_reset(&api->arena);
     read->header_revision = sr_view_revision(view);
     batch->held_bytes = read->body.size;
@@ -163,25 +170,46 @@ static void reset_list(struct api_pending *pending)
     sr_buf_close(&list_read_of(pending)->body);
 }
 
-static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void start_page(struct sr_api *api, struct sr_call *call, ProtobufCBinaryData key,
+                       bool is_serializable)
 {
     static const struct api_pending_ops ops = {
         .source = API_FROM_CLUSTER, .read = read_list, .finish = finish_list, .reset = reset_list};
 
-    if (((Strongroom__V1__HistoryRequest *)message)->key.len == 0) {
+    if (key.len == 0) {
         sr_call_fail_api(call, SR_API_KEY_NOT_PROVIDED);
         return;
     }
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
         *list_read_of(pending) = (struct list_read){0};
-        start_read(api, pending);
+        start_read(api, pending, is_serializable);
     }
+}
+
+static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    start_page(api, call, ((Strongroom__V1__HistoryRequest *)message)->key, false);
+}
+
+static void handle_export(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__ExportRequest *request = (const Strongroom__V1__ExportRequest *)message;
+    start_page(api, call, request->key, request->serializable);
+}
+
+/* Learners serve serializable reads. */
+static unsigned export_flags(unsigned flags, const ProtobufCMessage *message)
+{
+    return ((const Strongroom__V1__ExportRequest *)message)->serializable ? flags | ON_LEARNER
+                                                                          : flags;
 }
 
 static const struct api_method methods[] = {
     {SR_METHOD_HISTORY_REVISION_AT, handle_revision_at, .flags = 0},
     {SR_METHOD_HISTORY_LIST, handle_list, .flags = 0, .returns_records = true},
+    {SR_METHOD_HISTORY_EXPORT, handle_export, .flags = 0, .flags_for = export_flags,
+     .returns_records = true},
     {0},
 };
 

@@ -213,7 +213,7 @@ def test_an_unknown_outcome_is_resolved(cluster):
 def test_export_and_import(sr, tmp_path):
     def content():
         return [{name: value for name, value in record.items() if "revision" not in name}
-                for record in sr.json("export", "e/")]
+                for record in sr.json("export", "e/")[:-1]]
 
     large = os.urandom(1536 * 1024 - 64 - 11)  # the limit includes the request ID and its digest
     sr("import", "-", stdin=lines_of((f"e/{i:04}", "é" * (i % 200)) for i in range(3000)))

@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads one page of an export. An erasure changes all revisions, so the pages of a Range can lack a
+ * person's records, and do not show whose. A second call could not report that either, because an
+ * erasure may be canceled in between. So a page names the subjects that it omits, from the same
+ * view as its records.
+ *
+ * The page scans the keys at the export's revision, including those of hidden subjects. For each
+ * key that matches the pattern, it takes the version that a receiver would have: the live one, or
+ * for a deletion, the one that was live at since_revision. Then:
+ *
+ *    that version is erased     name the subject; a deletion would reveal the erased record's key
+ *    the subject is hidden      name the subject
+ *    otherwise                  write the record or the deletion, if it is after since_revision
+ *
+ * An erased version stays stored until a compaction passes the erasure, which is later than any
+ * revision at which it was live. So while the revisions of the request are not compacted, no erased
+ * subject can be missed. The node keeps nothing between pages.
+ */
+#include "storage/state/history/export.h"
+
+#include "proto/message.h"
+#include "proto/rejection.h"
+#include "proto/subject.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/range/range.h"
+#include "storage/state/range/response.h"
+
+/* A page is read in one view, so this bounds how long it blocks its thread, and its size. */
+#define PAGE_WORK ((size_t)4 * SR_READ_BATCH_KEYS)
+
+struct page {
+    const Strongroom__V1__ExportRequest *request;
+    struct sr_view *view;
+    struct sr_buf *body;
+    struct sr_work work;
+    int64_t revision;
+    int64_t left; /* how many more records and deletions fit */
+    /* The subjects that were named last. The keys of a subject are adjacent. */
+    struct sr_buf hidden;
+    struct sr_buf erased;
+};
+
+static void pack_bytes(struct sr_buf *body, enum sr_response_tag tag, struct sr_bytes bytes)
+{
+    size_t content = sr_response_begin(body, tag);
+    sr_buf_append(body, bytes.data, bytes.size);
+    sr_response_end(body, content);
+}
+
+/* Names @subject in the field @tag of an item, unless it is *@last. */
+static void name_subject(struct page *page, enum sr_response_tag tag, struct sr_bytes subject,
+                         uint32_t epoch, struct sr_buf *last)
+{
+    if (sr_bytes_equal(subject, sr_buf_bytes(last))) {
+        return;
+    }
+    sr_buf_clear(last);
+    sr_buf_append(last, subject.data, subject.size);
+    size_t item = sr_response_begin(page->body, SR_TAG_EXPORT_ITEMS);
+    size_t omitted = sr_response_begin(page->body, tag);
+    pack_bytes(page->body, SR_TAG_OMITTED_SUBJECT, subject);
+    sr_response_number(page->body, SR_TAG_OMITTED_EPOCH, epoch);
+    sr_response_end(page->body, omitted);
+    sr_response_end(page->body, item);
+}
+
+static void name_erased(struct page *page, struct sr_bytes key)
+{
+    name_subject(page, SR_TAG_ITEM_ERASED, sr_view_subject(page->view, key),
+                 sr_view_erased_epoch(page->view, key), &page->erased);
+}
+
+static int pack_change(struct page *page, struct sr_bytes key, const struct sr_version *version,
+                       struct sr_err *err)
+{
+    struct sr_buf *body = page->body;
+    bool with_value = !version->tombstone &&
+                      page->request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__VALUES;
+    if (with_value) {
+        sr_work_spend_value(&page->work, version);
+    }
+    size_t size = body->size;
+    size_t item = sr_response_begin(body, SR_TAG_EXPORT_ITEMS);
+    SR_TRY(sr_response_key_value(body,
+                                 version->tombstone ? SR_TAG_ITEM_DELETION : SR_TAG_ITEM_RECORD,
+                                 page->view, key, version, with_value, err));
+    if (body->size == item) { /* its subject key was destroyed since the view was opened */
+        body->size = size;
+        name_erased(page, key);
+        return SR_OK;
+    }
+    sr_response_end(body, item);
+    page->left--;
+    return SR_OK;
+}
+
+/* Sets @ret to the live version that @version is, or that it has deleted since since_revision.
+ * SR_NOT_FOUND: there is none, so the key is of no concern to the receiver. */
+static int find_live(struct page *page, struct sr_bytes key, const struct sr_version *version,
+                     struct sr_version *ret, struct sr_err *err)
+{
+    int64_t since = page->request->since_revision;
+    if (!version->tombstone) {
+        *ret = *version;
+        if (page->revision >= sr_view_compact_revision(page->view)) {
+            return SR_OK;
+        }
+        /* In retained history, omit a purged version even if this node has not removed it yet. */
+        sr_work_spend(&page->work, 2 * sr_key_weight(key));
+        return sr_view_check_retained(page->view, key, version, err);
+    }
+    /* A tombstone after the revision is the scan's placeholder for a key that is created later. */
+    if (since == 0 || version->mod_revision <= since || version->mod_revision > page->revision) {
+        return SR_NOT_FOUND;
+    }
+    sr_work_spend(&page->work, sr_key_weight(key));
+    SR_TRY(sr_view_get_any(page->view, key, since, ret, err));
+    return ret->tombstone ? SR_NOT_FOUND : SR_OK;
+}
+
+/* Exports @key, which has @version at the page's revision. */
+static int export_key(struct page *page, struct sr_bytes key, const struct sr_version *version,
+                      struct sr_err *err)
+{
+    const Strongroom__V1__ExportRequest *request = page->request;
+    if (*request->pattern != 0 && sr_subject_size(request->pattern, key) == 0) {
+        return SR_OK;
+    }
+    struct sr_version live;
+    int status = find_live(page, key, version, &live, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
+    /* This comes first, because a subject can be erased, written again, and then hidden. Its
+     * erasure must reach the receiver even if the second request is canceled. */
+    status = sr_view_check_erased(page->view, key, &live,
+                                  version->tombstone ? request->since_revision : page->revision,
+                                  &page->work, err);
+    if (status == SR_NOT_FOUND) {
+        name_erased(page, key);
+        return SR_OK;
+    }
+    SR_TRY(status);
+    const struct sr_hidden_subject *hidden = sr_view_find_hidden(page->view, key);
+    if (hidden != NULL) {
+        name_subject(page, SR_TAG_ITEM_HIDDEN, hidden->prefix, 0, &page->hidden);
+        return SR_OK;
+    }
+    return request->content != STRONGROOM__V1__EXPORT_REQUEST__CONTENT__SUBJECTS &&
+                   version->mod_revision > request->since_revision
+               ? pack_change(page, key, version, err)
+               : SR_OK;
+}
+
+static int export_single(struct page *page, struct sr_bytes key, struct sr_err *err)
+{
+    struct sr_version version;
+    if (sr_key_is_internal(key) || page->request->after.len > 0) {
+        return SR_OK;
+    }
+    int status = sr_view_get_any(page->view, key, page->revision, &version, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
+    return export_key(page, key, &version, err);
+}
+
+static int export_interval(struct page *page, const struct sr_interval *interval,
+                           struct sr_err *err)
+{
+    struct sr_bytes after = sr_bytes_from(page->request->after);
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_TRY(sr_scan_open(page->view, interval, page->revision, after.size > 0 ? &after : NULL, &scan,
+                        err));
+    if (page->request->since_revision > 0) {
+        sr_scan_include_deleted(scan);
+    }
+    while (page->left > 0) {
+        struct sr_bytes key;
+        struct sr_version version;
+        int status = sr_scan_step(scan, &page->work, &key, &version, err);
+        if (status == SR_AGAIN) {
+            break;
+        }
+        if (status != SR_OK) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
+        SR_TRY(export_key(page, key, &version, err));
+    }
+    pack_bytes(page->body, SR_TAG_EXPORT_NEXT_AFTER, sr_scan_position(scan));
+    return SR_OK;
+}
+
+/* Whether the page's revision is gone for the keys that it selects. */
+static bool lacks_revision(const struct page *page, const struct sr_interval *interval)
+{
+    /* A retention of "person/" and a star covers such a pattern, but not the range "person/". */
+    struct sr_interval pattern = {.begin = sr_bytes_of(page->request->pattern)};
+    return sr_view_lacks_history(page->view, interval, page->revision) &&
+           (pattern.begin.size == 0 || sr_view_lacks_history(page->view, &pattern, page->revision));
+}
+
+static enum sr_api_error check_request(const struct page *page, const struct sr_interval *interval)
+{
+    const Strongroom__V1__ExportRequest *request = page->request;
+    if (request->since_revision < 0 || request->since_revision > page->revision) {
+        return SR_API_REVISION_BOUNDS;
+    }
+    if (*request->pattern != 0 && !sr_key_pattern_is_valid(request->pattern)) {
+        return SR_API_EXPORT_PATTERN;
+    }
+    /* Only the interval is authorized. */
+    if (request->after.len > 0 && !sr_interval_contains(interval, sr_bytes_from(request->after))) {
+        return SR_API_EXPORT_AFTER;
+    }
+    if (page->revision > sr_view_revision(page->view)) {
+        return SR_API_FUTURE_REVISION;
+    }
+    if (lacks_revision(page, interval)) {
+        return SR_API_COMPACTED;
+    }
+    /* Retained history would not do here, because it lacks the subjects that were erased since. */
+    return request->since_revision > 0 &&
+                   sr_view_lacks_revision(page->view, request->since_revision)
+               ? SR_API_SINCE_COMPACTED
+               : SR_API_NONE;
+}
+
+int sr_export_page(const Strongroom__V1__ExportRequest *request, struct sr_view *view,
+                   struct sr_buf *body, struct sr_err *err)
+{
+    struct sr_interval interval = {sr_bytes_from(request->key), sr_bytes_from(request->range_end)};
+    struct page page = {.request = request,
+                        .view = view,
+                        .body = body,
+                        .work = {.left = PAGE_WORK},
+                        .revision =
+                            request->revision != 0 ? request->revision : sr_view_revision(view),
+                        .left = request->limit > 0 ? request->limit : INT64_MAX};
+    SR_TRY(sr_reject(err, check_request(&page, &interval)));
+
+    /* The view serves other reads afterward, which must not see hidden records. */
+    view->shows_hidden = true;
+    int status = sr_interval_is_single(&interval)  ? export_single(&page, interval.begin, err)
+                 : sr_interval_is_empty(&interval) ? SR_OK
+                                                   : export_interval(&page, &interval, err);
+    view->shows_hidden = false;
+    sr_buf_wipe(&page.hidden);
+    sr_buf_wipe(&page.erased);
+    if (sr_view_compact_revision(view) > 0) {
+        sr_response_number(body, SR_TAG_EXPORT_COMPACT_REVISION, sr_view_compact_revision(view));
+    }
+    sr_response_number(body, SR_TAG_EXPORT_EPOCH, view->state.subjects.epoch);
+    return status;
+}
