@@ -213,6 +213,8 @@ static int handle_failed_blob(struct range_export *export, const struct strongro
     Strongroom__V1__ExportRequest request = next_request(export, SUBJECTS, 0);
     request.key = (ProtobufCBinaryData){record->key.size, sr_unconst(record->key.data)};
     request.range_end = request.after = (ProtobufCBinaryData){0};
+    /* The erasure of an earlier record with this key would not explain the failure. */
+    request.since_revision = 0;
     int code = read_page(export, request, &page);
     *command_result(ctx) = failure;
     if (code != EXIT_DONE ||

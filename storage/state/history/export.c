@@ -13,6 +13,9 @@
  *    the subject is hidden      name the subject
  *    otherwise                  write the record or the deletion, if it is after since_revision
  *
+ * A record that was created after since_revision may replace an erased one with the same key. Its
+ * subject is then named too, before the record.
+ *
  * An erased version stays stored until a compaction passes the erasure, which is later than any
  * revision at which it was live. So while the revisions of the request are not compacted, no erased
  * subject can be missed. The node keeps nothing between pages.
@@ -122,6 +125,33 @@ static int find_live(struct page *page, struct sr_bytes key, const struct sr_ver
     return ret->tombstone ? SR_NOT_FOUND : SR_OK;
 }
 
+/* Names the subject of @key if the live @version replaces a record that was live at since_revision,
+ * and has been erased. If all keys of a subject are written again, nothing else shows its erasure,
+ * and a receiver would keep what it has archived or derived from the erased values. */
+static int name_replaced(struct page *page, struct sr_bytes key, const struct sr_version *version,
+                         struct sr_err *err)
+{
+    int64_t since = page->request->since_revision;
+    /* An erasure deletes the live records, so a record that is older than since_revision is the
+     * same one. */
+    if (since == 0 || version->tombstone || version->create_revision <= since ||
+        sr_view_erased_epoch(page->view, key) == 0) {
+        return SR_OK;
+    }
+    struct sr_version earlier;
+    sr_work_spend(&page->work, sr_key_weight(key));
+    int status = sr_view_get_any(page->view, key, since, &earlier, err);
+    if (status != SR_OK || earlier.tombstone) {
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
+    status = sr_view_check_erased(page->view, key, &earlier, since, &page->work, err);
+    if (status == SR_NOT_FOUND) {
+        name_erased(page, key);
+        return SR_OK;
+    }
+    return status;
+}
+
 /* Exports @key, which has @version at the page's revision. */
 static int export_key(struct page *page, struct sr_bytes key, const struct sr_version *version,
                       struct sr_err *err)
@@ -145,6 +175,7 @@ static int export_key(struct page *page, struct sr_bytes key, const struct sr_ve
         return SR_OK;
     }
     SR_TRY(status);
+    SR_TRY(name_replaced(page, key, version, err));
     const struct sr_hidden_subject *hidden = sr_view_find_hidden(page->view, key);
     if (hidden != NULL) {
         name_subject(page, SR_TAG_ITEM_HIDDEN, hidden->prefix, 0, &page->hidden);

@@ -211,6 +211,22 @@ def test_changes_bring_a_receiver_up_to_date(one_node):
     assert "exceeds" in sr.fails(2, "export", "--since", "1000")
 
 
+def test_an_erasure_is_named_although_all_keys_were_written_again(one_node):
+    keys = ["person/1/Patient", "person/2/Patient"]
+    sr = start(one_node, records=dict.fromkeys(keys, "old"))
+    since = str(one_node.revision())
+    erase(one_node, "person/1/")
+    sr("del", keys[1])
+    for key in keys:
+        sr("put", key, "new")
+    lines = sr.json("export", "--since", since)
+    assert [line.get("key") or line.get("subject") for line in lines[:-1]] == ["person/1/", *keys] and lines[0]["type"] == "erased"
+    since = str(lines[-1]["revision"])
+    sr("del", keys[0])
+    sr("put", keys[0], "newer")
+    assert [line.get("type") for line in sr.json("export", "--since", since)] == [None, "summary"]  # it is named only once
+
+
 def test_a_pattern_selects_keys_and_subjects(one_node):
     keys = ["person/1/Patient", "person/1/Patient/2", "person/1/x/Patient", "person/2/Patient", "person/3/Patient", "person/4/Plan", "ward/1/Patient"]
     sr = start(one_node, None, dict.fromkeys(keys, "v"))
