@@ -199,16 +199,36 @@ static int continue_at(const char *command, const char *path, int fd, json_int_t
     return EXIT_DONE;
 }
 
+/* Whether the existing file @fd can be one that an export of this user has created. Someone who can
+ * write to the directory could otherwise supply a file, and read the records from it, or supply a
+ * link to a file that would then be truncated. */
+static bool is_own_file(int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && status.st_nlink == 1 &&
+           status.st_uid == geteuid();
+}
+
 /* Opens @path to append after its first @size bytes. */
 static int open_partial(const struct range_export *export, const char *path, json_int_t size,
                         FILE **ret)
 {
     const char *command = export->ctx->command;
-    int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | (size == 0 ? O_CREAT : 0), 0600);
+    int fd = size == 0 ? open(path, O_WRONLY | O_CLOEXEC | O_CREAT | O_EXCL, 0600) : -1;
+    bool is_new = fd >= 0;
+    if (!is_new && (size != 0 || errno == EEXIST)) {
+        /* Without O_NONBLOCK, this would wait for the reader of a FIFO. */
+        fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    }
     if (fd < 0) {
         return output_failure(command, EXIT_FAILED, DISCARD_HINT, "%s: %m", path);
     }
-    int code = continue_at(command, path, fd, size, ret);
+    int code = is_new || is_own_file(fd)
+                   ? continue_at(command, path, fd, size, ret)
+                   : output_failure(command, EXIT_FAILED, DISCARD_HINT,
+                                    "%s belongs to another user, has another name too, or is not "
+                                    "a regular file",
+                                    path);
     if (code != EXIT_DONE) {
         close(fd);
     }

@@ -5,6 +5,7 @@ No test depends on timing. An export to a pipe waits until its output is read, a
 """
 
 import json
+import os
 import resource
 import subprocess
 
@@ -138,6 +139,19 @@ def test_a_resumed_export_equals_an_uninterrupted_one(one_node, tmp_path, form):
     progress = sr.run(["export", *words, "--resume", "--progress"], 0, b"", {}).stderr.decode().split()
     assert int(progress[2]) > 60 and progress[3:6] == ["of", "123", "records"]  # it did not start again
     assert {path.name: path.read_bytes() for path in parts.iterdir()} == {path.name: path.read_bytes() for path in whole.iterdir()}
+
+
+def test_a_resumed_export_writes_to_no_other_file(one_node, tmp_path):
+    sr = start(one_node, records={"a": "x" * 2000})
+    words = "--file", tmp_path / "out"
+    partial, other = tmp_path / "out.partial", tmp_path / "other"
+    interrupt(sr, 1000, *words)
+    other.write_text("kept")
+    for replace in (os.link, os.symlink, lambda _, path: os.mkfifo(path)):
+        partial.unlink()
+        replace(other, partial)
+        assert "out.partial" in sr.fails(1, "export", *words, "--resume")
+        assert other.read_text() == "kept"
 
 
 def test_an_export_outlives_its_node_and_resumes_on_another(deployment, tmp_path):
