@@ -241,6 +241,16 @@ def test_an_erasure_is_named_although_all_keys_were_written_again(one_node):
     assert [line.get("type") for line in sr.json("export", "--since", since)] == [None, "summary"]  # it is named only once
 
 
+def test_changes_bring_back_a_subject_whose_erasure_was_canceled(one_node):
+    records = {"person/1/a": "v", "person/1/b": "v", "person/2/a": "v"}
+    sr = start(one_node, None, records)
+    erase(one_node, "person/1/")
+    full = sr.json("export")
+    cancel_erasure(one_node, "person/1/")
+    assert list(receive(full)) == ["person/2/a"]
+    assert receive(sr.json("export", "--since", str(full[-1]["revision"])), receive(full)) == records
+
+
 def test_a_pattern_selects_keys_and_subjects(one_node):
     keys = ["person/1/Patient", "person/1/Patient/2", "person/1/x/Patient", "person/2/Patient", "person/3/Patient", "person/4/Plan", "ward/1/Patient"]
     sr = start(one_node, None, dict.fromkeys(keys, "v"))
