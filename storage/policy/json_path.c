@@ -18,6 +18,8 @@
 #define DIGITS "0123456789"
 /* An index of this many digits fits into int32_t. */
 #define INDEX_DIGITS_MAX 9
+/* Each search for a member hashes its name. */
+#define NAME_BYTES_PER_STEP 32
 
 _Static_assert(SR_INDEX_PATH_BYTES_MAX == 255 && SR_INDEX_PATH_SEGMENTS_MAX == 16,
                "the errors name these limits");
@@ -446,6 +448,12 @@ static json_t *child_of(const struct sr_json_path *path, const struct sr_path_se
     return index >= 0 ? json_array_get(parent, (size_t)index) : NULL;
 }
 
+/* The cost of child_of. */
+static size_t steps_of(const struct sr_path_segment *segment)
+{
+    return 1 + (size_t)segment->text_size / NAME_BYTES_PER_STEP;
+}
+
 /* A missing value equals no literal, not even null (RFC 9535, section 2.3.5.2.2). */
 static bool passes(const struct sr_json_path *path, const struct sr_path_segment *filter,
                    const json_t *value)
@@ -479,11 +487,14 @@ json_t *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps)
         if (cursor->visited++ > 0) {
             return NULL;
         }
-        ++*steps;
+        *steps += steps_of(segment);
         return child_of(cursor->path, segment, cursor->parent);
     }
     for (json_t *child; (child = next_child(cursor)) != NULL;) {
-        *steps += 1 + (size_t)segment->operand_count;
+        ++*steps;
+        for (size_t i = 0; i < segment->operand_count; i++) {
+            *steps += steps_of(&cursor->path->operands[segment->first_operand + i]);
+        }
         if (segment->kind == SR_SEGMENT_WILDCARD || passes(cursor->path, segment, child)) {
             return child;
         }

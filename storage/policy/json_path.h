@@ -66,7 +66,7 @@ struct sr_path_cursor {
 };
 
 /* Returns the next value, which the parent owns, or NULL after the last. Adds the number of values
- * that it has examined to *@steps. */
+ * that it has examined to *@steps, and more for long names. */
 json_t *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps);
 
 #endif

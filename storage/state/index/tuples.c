@@ -21,7 +21,9 @@
 
 /* What encoding a value, and looking a tuple up among the others, costs in steps. */
 #define ENCODING_STEPS 4
-/* A long string is hashed each time that it is selected. */
+/* A string beyond the ordered bytes is hashed each time that it is selected. Starting a hash takes
+ * far longer than visiting a value. */
+#define HASH_STEPS            32
 #define STRING_BYTES_PER_STEP 32
 /* The paths are parsed for each record. */
 #define PATH_BYTES_PER_STEP 4
@@ -100,7 +102,9 @@ static bool use_value(struct search *search, size_t number, const json_t *value)
         return true;
     }
     search->fields[number].has_value = true;
-    search->document->steps += ENCODING_STEPS + json_string_length(value) / STRING_BYTES_PER_STEP;
+    size_t size = json_string_length(value);
+    search->document->steps +=
+        ENCODING_STEPS + size / STRING_BYTES_PER_STEP + (size > search->ordered ? HASH_STEPS : 0);
     /* From 2^53 on, a rounded number may differ from the one in the record. A lookup would then
      * miss the record, and a unique index would compare the wrong value. */
     double real = json_real_value(value);

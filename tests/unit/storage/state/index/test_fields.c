@@ -231,6 +231,31 @@ static void limits_count_distinct_tuples_and_bound_the_work(void **state)
     assert_int_equal(store_numbers(*state, "q/k", 50000, 1), SR_API_INDEX_LIMIT);
 }
 
+/* Puts a record whose members `a` and `b` each have 300 copies of the JSON @item. */
+static enum sr_api_error store_product(struct fixture *fixture, const char *key, const char *item)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    for (int i = 0; i < 600; i++) {
+        sr_buf_append_text(&value, i == 0 ? "{\"a\":[" : i == 300 ? "],\"b\":[" : ",");
+        sr_buf_append_text(&value, item);
+    }
+    sr_buf_append(&value, "]}", sizeof("]}"));
+    return apply(fixture, put_text(key, (const char *)value.data))->error;
+}
+
+static void hashes_count_toward_the_work(void **state)
+{
+    applied(*state, create("values", "v", "$.a[*];$.b[*]", false));
+    assert_int_equal(store_product(*state, "v", text("\"%092d\"", 0)), SR_API_NONE);
+    assert_int_equal(store_product(*state, "v", text("\"%093d\"", 0)), SR_API_INDEX_LIMIT);
+
+    applied(*state, create("short", "s", "$.a[*];$.b[*].n|$.b[?@.n==1]", false));
+    applied(*state,
+            create("long", "l", text("$.a[*];$.b[*].n%0230d|$.b[?@.n%0230d==1]", 0, 0), false));
+    assert_int_equal(store_product(*state, "s", "1"), SR_API_NONE);
+    assert_int_equal(store_product(*state, "l", "1"), SR_API_INDEX_LIMIT);
+}
+
 static void an_index_without_values_needs_consent(void **state)
 {
     applied(*state, create("none", "other/", "$.m", true));
@@ -357,6 +382,7 @@ int main(void)
         TEST(times_sort_by_their_instants),
         TEST(uniqueness_can_hold_within_a_prefix),
         TEST(limits_count_distinct_tuples_and_bound_the_work),
+        TEST(hashes_count_toward_the_work),
         TEST(an_index_without_values_needs_consent),
         TEST(a_build_lists_each_kind_of_conflict),
         TEST(the_lists_of_all_indexes_are_bounded),
