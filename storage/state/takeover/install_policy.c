@@ -449,6 +449,20 @@ static bool can_stay(const Strongroom__V1__IndexStatus *own,
     return sr_index_definitions_equal(&ours, &theirs);
 }
 
+/* Drops @own, unless it can stay. Its build then ends before the second pass, and so must get the
+ * allow_empty of @newer now. */
+static int update_own_index(struct sr_control_install *install,
+                            const Strongroom__V1__IndexStatus *own,
+                            const Strongroom__V1__IndexStatus *newer, struct sr_err *err)
+{
+    if (!can_stay(own, newer)) {
+        return install_index(install, own->name, NULL, err);
+    }
+    return own->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
+               ? install_index(install, own->name, newer, err)
+               : SR_OK;
+}
+
 /* A row has only the definition of an index, whose entries must be built from this store's records.
  * The first pass drops the indexes that were removed or redefined, and the second creates the new
  * ones. */
@@ -468,8 +482,7 @@ int sr_control_install_indexes(struct sr_control_install *install, struct sr_err
             find_newer(install, SR_CONTROL_KIND(INDEX), sr_bytes_of(name));
         if (row != NULL) {
             SR_TRY(unpack_index(install, row, &newer, err));
-            SR_TRY(can_stay(old->indexes[i], newer) ? SR_OK
-                                                    : install_index(install, name, NULL, err));
+            SR_TRY(update_own_index(install, old->indexes[i], newer, err));
         }
     }
     SR_TRY(finish_indexes(install, err)); /* a name is free only after its drop */

@@ -406,6 +406,24 @@ static void an_index_that_was_ready_needs_no_values_in_the_own_records(void **st
     assert_true(index->allow_empty);
 }
 
+static void a_build_that_has_succeeded_elsewhere_needs_no_values_in_the_own_records(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 100; i++) { /* more than the request itself scans */
+        char key[16];
+        (void)snprintf(key, sizeof(key), "p/%d/a", i);
+        put_record(&own, key);
+    }
+    applied(&own, create_index("$.m"));
+    SR_SHARED const Strongroom__V1__PolicyState *before = sr_store_policy(own.store);
+    assert_int_equal(before->indexes[0]->state, STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING);
+    later(&other);
+    applied(&other, create_index("$.m"));
+    merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *after = sr_store_policy(own.store);
+    assert_int_equal(after->indexes[0]->state, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+}
+
 /* ---- Subjects ---- */
 
 static void erasures_requests_and_cancellations_are_repeated(void **state)
@@ -680,6 +698,7 @@ int main(void)
         TEST(a_later_policy_and_a_released_hold_are_installed),
         TEST(a_later_index_is_built_from_the_own_records),
         TEST(an_index_that_was_ready_needs_no_values_in_the_own_records),
+        TEST(a_build_that_has_succeeded_elsewhere_needs_no_values_in_the_own_records),
         TEST(erasures_requests_and_cancellations_are_repeated),
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),
