@@ -217,12 +217,17 @@ int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr
         sr_system_record_current(store, SR_SYSTEM_POLICY);
     SR_SHARED Strongroom__V1__PolicyState *next = NULL;
     for (size_t i = 0; i < old->n_indexes; i++) {
-        if (sr_conflicts_name(old->indexes[i], subject)) {
+        if (sr_conflicts_name(old->indexes[i], store, subject)) {
             next = next != NULL ? next : sr_shared_copy(&old->base);
-            sr_conflicts_forget(next->indexes[i], subject);
+            sr_conflicts_forget(next->indexes[i], store, subject);
         }
     }
     return next != NULL ? sr_policy_state_install(store, *next, err) : SR_OK;
+}
+
+int sr_indexes_forget_erased(struct sr_store *store, struct sr_err *err)
+{
+    return sr_indexes_forget(store, (struct sr_bytes){0}, err);
 }
 
 /* ---- Scanning the records ---- */

@@ -81,5 +81,8 @@ int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
  * other record would otherwise reveal the erased value. The apply thread calls this too. Fails only
  * if the store fails. */
 int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err);
+/* The same for all subjects that may have been erased. A takeover needs this, because it can learn
+ * of an erasure from a subject's key or ID alone, without its prefix. */
+int sr_indexes_forget_erased(struct sr_store *store, struct sr_err *err);
 
 #endif

@@ -12,6 +12,8 @@
 #include "base/secret.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "storage/mvcc/history/retention.h"
+#include "storage/mvcc/store_internal.h"
 
 struct stored_conflict {
     Strongroom__V1__IndexConflict message;
@@ -88,26 +90,48 @@ static bool is_below(ProtobufCBinaryData reported, struct sr_bytes subject)
            memcmp(reported.data, subject.data, size) == 0;
 }
 
-static bool names_subject(const Strongroom__V1__IndexConflict *conflict, struct sr_bytes subject)
+/* Whether the key @reported can be of a subject that was erased at any time. A subject without a
+ * key counts, because its erasure in another cluster leaves no trace here. So does a key that may
+ * have been truncated within its subject. */
+static bool may_be_erased(struct sr_store *store, ProtobufCBinaryData reported)
 {
+    if (reported.len == 0 || store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+        return false;
+    }
+    struct sr_bytes subject = sr_view_subject(sr_writer_view(store), sr_bytes_from(reported));
+    if (subject.size == 0) {
+        return reported.len == SR_INDEX_CONFLICT_KEY_BYTES_MAX;
+    }
+    struct sr_subject_info info = sr_subject_info_of(store->subjects, subject);
+    return info.erased != 0 || !info.has_key;
+}
+
+static bool names_subject(const Strongroom__V1__IndexConflict *conflict, struct sr_store *store,
+                          struct sr_bytes subject)
+{
+    if (subject.size == 0) {
+        return may_be_erased(store, conflict->key) || may_be_erased(store, conflict->duplicate_key);
+    }
     return is_below(conflict->key, subject) || is_below(conflict->duplicate_key, subject);
 }
 
-bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_bytes subject)
+bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_store *store,
+                       struct sr_bytes subject)
 {
     for (size_t i = 0; i < index->n_conflicts; i++) {
-        if (names_subject(index->conflicts[i], subject)) {
+        if (names_subject(index->conflicts[i], store, subject)) {
             return true;
         }
     }
     return false;
 }
 
-void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_bytes subject)
+void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_store *store,
+                         struct sr_bytes subject)
 {
     size_t kept = 0;
     for (size_t i = 0; i < index->n_conflicts; i++) {
-        if (names_subject(index->conflicts[i], subject)) {
+        if (names_subject(index->conflicts[i], store, subject)) {
             sr_message_free(index->conflicts[i]);
         } else {
             index->conflicts[kept++] = index->conflicts[i];

@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "proto/policy.pb-c.h"
+#include "storage/mvcc/store.h"
 
 /* The memory of the conflicts that one command adds to one index. */
 struct sr_conflict_list;
@@ -21,9 +22,12 @@ void sr_conflicts_add(struct sr_conflict_list **list, const Strongroom__V1__Poli
                       Strongroom__V1__IndexConflict__Cause cause, struct sr_bytes duplicate);
 void sr_conflict_list_free(struct sr_conflict_list *list); /* wipes it; accepts NULL */
 
-/* Whether a conflict of @index may name a record with the prefix @subject. */
-bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_bytes subject);
+/* Whether a conflict of @index may name an erased record. That is one with the prefix @subject, or
+ * if that is empty, one of any subject that @store has erased, or has no key for. */
+bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_store *store,
+                       struct sr_bytes subject);
 /* Removes and frees those conflicts. @index must own its members, as an unpacked message does. */
-void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_bytes subject);
+void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_store *store,
+                         struct sr_bytes subject);
 
 #endif

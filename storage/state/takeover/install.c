@@ -24,6 +24,7 @@
 #include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/index/build.h"
 #include "storage/state/takeover/install_internal.h"
 
 /* Bounds the changes in memory in a restore or a recovery, whose store has no flush thread. A
@@ -466,6 +467,8 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
     SR_TRY(sr_control_install_purges(install, err));
     SR_TRY(sr_control_delete_decided(install, err));
     SR_TRY(sr_control_install_subjects(install, keys, err));
+    /* The conflicts of a failed index can be older than the erasures that the store now has. */
+    SR_TRY(sr_indexes_forget_erased(store, err));
     SR_TRY(sr_control_install_indexes(install, err));
     SR_TRY(store_rows(install, newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(PURGE)),
                       err));

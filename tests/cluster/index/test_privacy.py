@@ -131,6 +131,25 @@ def test_a_failed_index_does_not_show_whose_value_an_erased_record_had(node, sub
     assert "failed: the cause was a record that is now erased" in cluster.strongroom("index", "list").stderr
 
 
+def test_a_restore_does_not_bring_back_the_conflicts_of_an_erased_subject(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    start_with_subjects(cluster)
+    leader = cluster.wait_leader()
+    for name, line in (b"v", b"1 High Street"), (b"w", b"1 High Street"), (b"x", b"2 Low Road"), (b"y", b"2 Low Road"):
+        put(leader, b"person/%s/Address" % name, b'{"line": "%s"}' % line)
+    cluster.strongroom("index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique", check=False)
+    put(leader, b"filler", b"")
+    before = deployment.wait_backed_up()
+    erase(cluster, "person/x/")
+    wait_complete(leader, 1)
+    deployment.end()
+    restored = deployment.restore("--at", before)
+    assert restored.returncode == 0, restored.stderr
+    deployment.start()
+    assert json.loads(cluster.strongroom("index", "list", "--json").stdout)["conflicts"] == [
+        {"cause": "duplicate", "key": "person/w/Address", "duplicate_key": "person/v/Address"}]
+
+
 def test_a_member_whose_snapshot_skips_an_erasure_schedules_the_rotation(deployment):  # noqa: F811
     cluster = deployment.cluster
     cluster.storage.update(snapshot.STORAGE)

@@ -465,6 +465,30 @@ static void the_key_of_an_erased_subject_without_records_is_destroyed(void **sta
     assert_int_equal(erasures->unlisted_epoch, subject_of("p/1/").erased);
 }
 
+static void an_erased_subject_without_records_leaves_the_conflicts_of_an_index(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    put_record(&own, "p/2/a");
+    applied(&own, encrypted(&own, put_text("p/3/a", "{\"n\":")));
+    applied(&own, create_index("$.n"));
+    Strongroom__Command *step =
+        policy_command(NULL, STRONGROOM__V1__POLICY_CHANGE__CHANGE_ADVANCE_INDEX);
+    step->policy->advance_index = SR_INDEX_STEP_COST;
+    applied(&own, step);
+    applied(&own, compact(applied(&own, del(delete_request("p/1/a", "")))));
+    applied(&own, compact(applied(&own, put_text("k", ""))));
+    fixture_finish_compaction(&own);
+    SR_SHARED const Strongroom__V1__PolicyState *before = sr_store_policy(own.store);
+    assert_int_equal(before->indexes[0]->n_conflicts, 2);
+    erase_completely(&other, "p/1/");
+    merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *after = sr_store_policy(own.store);
+    assert_int_equal(after->indexes[0]->n_conflicts, 1);
+    assert_true(
+        sr_bytes_equal(sr_bytes_from(after->indexes[0]->conflicts[0]->key), sr_bytes_of("p/3/a")));
+}
+
 static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
 {
     (void)state;
@@ -701,6 +725,7 @@ int main(void)
         TEST(a_build_that_has_succeeded_elsewhere_needs_no_values_in_the_own_records),
         TEST(erasures_requests_and_cancellations_are_repeated),
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
+        TEST(an_erased_subject_without_records_leaves_the_conflicts_of_an_index),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),
         TEST(a_hold_on_a_person_who_has_returned_revives_nothing),
         TEST(such_a_hold_does_not_release_the_own_one),
