@@ -12,6 +12,7 @@
 #ifndef SR_STORAGE_STATE_RANGE_RANGE_SORT_H
 #define SR_STORAGE_STATE_RANGE_RANGE_SORT_H
 
+#include "proto/rpc.pb-c.h"
 #include "storage/mvcc/mvcc.h"
 
 struct sr_range_sorter;
