@@ -53,7 +53,8 @@ class RestoreTestCluster(BackupCluster):
         data = bytearray(path.read_bytes())
         data[len(data) // 2] ^= 4
         path.chmod(0o600)
-        path.write_bytes(data)
+        with open(path, "r+b") as file:  # in place, because a member would report a truncated file as missing
+            file.write(data)
 
 
 @pytest.fixture
