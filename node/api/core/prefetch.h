@@ -15,6 +15,7 @@
 #define SR_NODE_API_CORE_PREFETCH_H
 
 #include "base/mailbox.h"
+#include "proto/rpc.pb-c.h"
 #include "storage/mvcc/view.h"
 
 /* After this many lookups without a major fault, gets are served directly again. A fault costs
