@@ -122,6 +122,7 @@ def test_a_restore_stops_if_its_target_missed_a_hold(tmp_path):
         cluster.strongroom("backup", "create")
         away = deployment.target.rename(tmp_path / "away")
         unwitnessed(cluster, "hold place person/1/ --allow-empty --case claim --reason case")
+        cluster.put("mark", "x")  # a hold has no revision, but the backup of a later write includes it
         held = cluster.revision()
 
         def has_hold():
