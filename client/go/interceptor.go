@@ -202,23 +202,29 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 // retry returns the error of the last attempt, or the context's if there was none.
 func (i *Interceptor) retry(ctx context.Context, send func(context.Context) error, again func(error) bool) error {
 	timeout := cmp.Or(i.AttemptTimeout, 2*time.Second)
-	err := status.FromContextError(ctx.Err()).Err()
-	for pause := 10 * time.Millisecond; ctx.Err() == nil; pause = min(2*pause, 500*time.Millisecond) {
+	// The first attempt depends on this check alone. If the loop checked again, a context that ended in between
+	// would leave neither an attempt nor an error, and the call would succeed without having been sent.
+	if err := ctx.Err(); err != nil {
+		return status.FromContextError(err).Err()
+	}
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
-		err = send(attempt)
+		err := send(attempt)
 		if attempt.Err() != nil {
 			timeout = min(2*timeout, time.Minute)
 		}
 		cancel()
 		if err == nil || !again(err) {
-			break
+			return err
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause/2 + mathrand.N(pause/2)):
 		}
+		if ctx.Err() != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // hasText reports whether the server has returned one of the errors in texts. Details may follow the message.

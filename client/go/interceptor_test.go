@@ -131,3 +131,27 @@ func TestAWriteToEtcdIsSentOnce(t *testing.T) {
 	equal(t, unknownOf(t, err).CanRepeat(), false)
 	equal(t, slices.Equal(ids(), []string{""}), true)
 }
+
+// expiring is a context that is done after its error has been read a number of times.
+type expiring struct {
+	context.Context
+	readsLeft int
+}
+
+func (e *expiring) Err() error {
+	if e.readsLeft--; e.readsLeft < 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+func TestACallThatWasNeverSentFails(t *testing.T) {
+	for reads := range 4 {
+		wasSent := false
+		err := new(Interceptor).retry(&expiring{context.Background(), reads}, func(context.Context) error {
+			wasSent = true
+			return nil
+		}, isTransient)
+		equal(t, err == nil, wasSent)
+	}
+}
