@@ -195,7 +195,7 @@ static void walk_newest(struct sr_backup_job *job, struct walk *walk)
             return;
         }
     }
-    /* The older walk restarts only after it has ended, or it would never reach the oldest. */
+    /* The older walk restarts only after it has finished, or it would never reach the oldest. */
     if (job->older_sequence == 0) {
         job->older_sequence = job->resume_sequence;
     }

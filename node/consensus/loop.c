@@ -297,7 +297,7 @@ static void *run_loop(void *arg)
     sr_loop_heartbeat();
     sr_mailbox_defer_wakeups(true);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
-    /* The watchdog must not mistake a loop that has ended for one that is stuck. */
+    /* The watchdog must not mistake a loop that has exited for one that is stuck. */
     sr_loop_heartbeat_stop();
     return NULL;
 }

@@ -41,7 +41,7 @@ static int append(const struct sr_failover_storage *storage, uint64_t term, enum
 /* ---- The promotion entry ---- */
 
 /* Adds @command to @batch, in the name of the operator who has made @promotion. The operator's
- * request has ended before this restart, so the audit log gets the time, the name, and the
+ * request returned before this restart, so the audit log gets the time, the name, and the
  * connection that were stored with the decision. */
 static void add_command(Strongroom__Command command, const Strongroom__Promotion *promotion,
                         ProtobufCBinaryData client, struct sr_buf *batch)

@@ -19,7 +19,7 @@
 struct api_worker {
     struct api_stream stream;
     const struct api_worker_kind *kind;
-    /* In sr_api.workers, so that the loop can join the thread after the stream has ended. */
+    /* In sr_api.workers, so that the loop can join the thread after the stream is closed. */
     struct sr_list all;
     /* A copy for the thread, which must not read the loop's struct sr_api. */
     struct sr_store *store;

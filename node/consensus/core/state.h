@@ -286,7 +286,7 @@ struct sr_core_rollback {
     uint64_t round;
     uint64_t start_term;          /* on disk at startup */
     struct sr_log_position start; /* of the last entry at startup */
-    /* True until the wait for reports has ended, and the durable log has reached the floor. */
+    /* True until the wait for reports is over, and the durable log has reached the floor. */
     bool is_checking;
     bool is_waiting; /* for reports: the node neither follows nor votes */
     /* A peer has proved the rollback. The flag keeps that from being logged and counted again. */

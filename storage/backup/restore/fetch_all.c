@@ -91,7 +91,7 @@ int sr_fetch_all(const struct sr_fetch_all *all, const struct sr_manifest *const
     /* After a failure, running downloads finish, so that the next attempt can use them. The index
      * of the failed archive lets a restore plan again without it. */
     int status = sr_parallel_run(&parallel, count, ret_failed, err);
-    /* All threads have ended, so the set needs no lock from here on, and can leave the stack. */
+    /* All threads have exited, so the set needs no lock from here on, and can leave the stack. */
     pthread_mutex_destroy(&set.lock);
     /* A stop that has left any archive out returns SR_CLOSED, so it cannot pass for success. */
     sr_check(status != SR_OK || set.completed == count);

@@ -26,7 +26,7 @@ struct sr_fetch_all {
     void *arg;
 };
 
-/* Calls sr_fetch_archive for each of the @count @manifests, blocks until all threads have ended,
+/* Calls sr_fetch_archive for each of the @count @manifests, blocks until all threads exit,
  * and fails as that function does. After a failure no further download starts, but running ones
  * finish, so that the next attempt can use them. *ret_failed is the lowest index that failed, so
  * that it does not depend on the timing of the threads. It is @count if none has failed, as when

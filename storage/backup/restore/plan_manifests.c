@@ -11,7 +11,7 @@
  * were fetched one by one.
  *
  * Each thread writes only the results of its own downloads. The planner is changed only by the
- * calling thread, after the others have ended, so it needs no lock. Whether a signer is trusted is
+ * calling thread, after the others exit, so it needs no lock. Whether a signer is trusted is
  * decided in plan_signer.c. With the option salvage, the caller accepts corruption, and an invalid
  * manifest is skipped with a warning.
  */

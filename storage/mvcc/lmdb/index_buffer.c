@@ -223,7 +223,7 @@ static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index
     for (size_t round = 0; round < 2; round++) {
         struct sr_memtable_cursor later;
         /* The cursor starts after the key of `first`, whose remaining versions are reached through
-         * `older`. The previous batch may have ended among them. */
+         * `older`. The previous batch may have stopped among them. */
         sr_memtable_seek(&later, after->flushing, sr_memtable_key(first), true);
         after->next = first;
         size_t links = 0; /* each changes a random leaf */

@@ -418,7 +418,7 @@ static char *empty_string(void)
 
 /* ---- Finding, editing ---- */
 
-/* Returns n_claim if the claim has ended or was replaced. Numbers are never reused, so the command
+/* Returns n_claim if the claim was released or replaced. Numbers are never reused, so the command
  * of a former holder cannot match a later claim. */
 static size_t find_claim(const struct catalog_builder *builder, uint64_t number)
 {
@@ -539,7 +539,7 @@ static enum sr_api_error apply_claim(struct catalog_builder *builder,
                           request->kind) == 0) {
         return take_over(builder, at, request);
     }
-    /* The claim to replace has ended, so the requester has decided from an outdated catalog. The
+    /* The claim to replace is gone, so the requester has decided from an outdated catalog. The
      * backup may no longer be due. */
     if (request->replaces_number != 0) {
         return SR_API_BACKUP_CLAIMED;

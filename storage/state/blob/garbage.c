@@ -51,7 +51,7 @@ static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t now
     uint32_t ttl = 0;
     bool is_needed = false;
     /* The key of the upload's record is not stored, so an erasure is not detected here. An upload
-     * that an erasure has ended is collected when its TTL expires. */
+     * that an erasure has closed is collected when its TTL expires. */
     SR_TRY(sr_blob_get_upload(view, name.id, (struct sr_bytes){0}, &upload, &ttl, err));
     if (name.part == SR_BLOB_UPLOAD) {
         /* An aborted upload has the TTL 0. Each chunk rewrites the upload, so the TTL counts from

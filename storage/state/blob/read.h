@@ -19,9 +19,9 @@
 int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t revision,
                      struct sr_version *ret_version, struct sr_buf *value, struct sr_err *err);
 /* Gets the newest version of the upload @id, and its TTL in seconds, which is 0 if the upload is
- * missing or has ended. Test the TTL, because an ended upload keeps its version until it is
+ * missing or closed. Test the TTL, because a closed upload keeps its version until it is
  * deleted. An expired upload keeps its TTL until the leader deletes it. Erasing the person to whom
- * its record @key belongs ends it, so that the data cannot be published afterward. An empty @key
+ * its record @key belongs closes it, so that the data cannot be published afterward. An empty @key
  * skips that check, for garbage collection, which knows only the ID. This reads no clock, so apply
  * can call it. */
 int sr_blob_get_upload(struct sr_view *view, const uint8_t id[SR_BLOB_ID_BYTES],

@@ -31,7 +31,7 @@ static int get_source(struct sr_view *view, const Etcdserverpb__PutRequest *put,
     }
     uint32_t ttl = 0;
     SR_TRY(sr_blob_get_upload(view, source->id.data, sr_bytes_from(put->key), ret, &ttl, err));
-    /* An upload that an abort or an erasure has ended keeps its key for a while, but must not be
+    /* An upload that an abort or an erasure has closed keeps its key for a while, but must not be
      * published. */
     *ret = ttl > 0 ? *ret : (struct sr_version){0};
     return SR_OK;

@@ -100,7 +100,7 @@ static int change_upload(struct sr_change *change, const Strongroom__BlobChange 
     uint32_t ttl = 0;
     SR_TRY(sr_blob_get_upload(change->view, upload->id.data, sr_bytes_from(upload->key), &version,
                               &ttl, err));
-    /* The upload is missing, or an abort or an erasure has ended it. An abort has then reached its
+    /* The upload is missing, or an abort or an erasure has closed it. An abort has then reached its
      * goal, and can be repeated. Expiry is not checked here: it takes effect when the leader
      * collects the upload's key. */
     if (ttl == 0) {

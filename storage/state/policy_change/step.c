@@ -17,7 +17,7 @@
 #include "proto/rejection.h"
 #include "storage/state/audit/audit_apply.h"
 
-/* The description is not part of the step, because apply writes the entry after the step has ended,
+/* The description is not part of the step, because apply writes the entry after the step returns,
  * even for a rejected command. */
 struct sr_audit_description *sr_step_entry(const struct sr_policy_step *step)
 {

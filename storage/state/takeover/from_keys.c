@@ -124,7 +124,7 @@ static int compare_subject(struct comparison *comparison, uint32_t number, struc
         replace_row(comparison, &request, request.stamp, NULL);
     }
     /* The row of an earlier erasure does not cover the records of a person who had returned. A
-     * request that has ended without leaving a key shows such a second erasure, because a
+     * request that is gone without leaving a key shows such a second erasure, because a
      * cancellation keeps the key. */
     if (info.erased != 0 && (erasure.value.size == 0 || (is_request_over && !info.has_key))) {
         SR_TRY(add_erasure(comparison, &erasure, &request, err));
