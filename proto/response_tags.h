@@ -70,6 +70,7 @@ enum sr_wire_type {
     X(VERSION_KV, strongroom__v1__version, kv, 1, LEN)                                             \
     X(VERSION_DELETED, strongroom__v1__version, deleted, 2, VARINT)                                \
     X(VERSION_TIME_MS, strongroom__v1__version, time_ms, 3, VARINT)                                \
+    X(VERSION_COMPACT_REVISION, strongroom__v1__version, compact_revision, 8, VARINT)              \
     X(VERSION_SIZE, strongroom__v1__version, size, 4, VARINT)                                      \
     X(VERSION_AUTHOR, strongroom__v1__version, author, 5, LEN)                                     \
     X(VERSION_ON_BEHALF_OF, strongroom__v1__version, on_behalf_of, 6, LEN)                         \

@@ -112,8 +112,8 @@ static int show_history(struct command_context *ctx)
 
 const struct command history_commands[] = {
     COMMAND("history", "KEY", show_history, "list the changes of a record",
-            "Lists the retained changes of a record, newest first, with their commit times. The "
-            "author, end user, and purpose come from the audit log, if you may read it. Exits with "
+            "Lists the retained changes of a record, newest first, with their commit times, "
+            "authors, end users, and purposes. Exits with "
             "3 if there is no change.\n"
             "`strongroom get KEY --revision N` or `--at TIME` prints a value of that time.",
             OPTIONS(OPTION("--prefix", "all keys that start with KEY, including deleted ones"),

@@ -105,7 +105,7 @@ int default_policy_parse(const struct command_context *ctx, bool audit,
     } else if (option_is_set(ctx, "--retention-years")) {
         return command_usage(ctx, "--retention-years requires --subjects");
     }
-    /* The audit log has the author of each version, so it is kept for as long as they are. */
+    /* The audit log shows who has read each version, so it is kept for as long as they are. */
     if (policy->audit_retention_ms == 0 && policy->retention_ms > AUDIT_YEARS_MIN * SR_YEAR_MS) {
         policy->audit_retention_ms = policy->retention_ms;
     }

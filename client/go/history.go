@@ -24,7 +24,7 @@ type Change struct {
 	Deleted bool
 	Time    time.Time
 	Size    int64 // of the value, also with WithKeysOnly
-	// From the audit log; empty if it has no entry, or if the caller may not read it.
+	// Who wrote it, and what that call stated. Empty if it stated nothing, or if the cluster wrote it.
 	Author, OnBehalfOf, Purpose string
 }
 

@@ -137,7 +137,8 @@ struct strongroom_change {
     bool is_delete;
     uint64_t time_ms; /* when it was committed, since 1970 UTC */
     uint64_t size;    /* of the value, also with STRONGROOM_KEYS_ONLY */
-    /* From the audit log; "" if it has no entry, or if you may not read it. */
+    /* Who wrote it, and what that call stated. "" if it stated nothing, or if the cluster wrote it.
+     */
     const char *author;
     const char *on_behalf_of;
     const char *purpose;

@@ -60,6 +60,7 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
      * the value is copied. */
     sr_buf_clear(plain);
     sr_buf_append(plain, entry->value, version->value_size);
+    sr_buf_append(plain, entry->author, version->author_size);
     SR_TRY(sr_record_encrypt(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
                              plain, &flush->scratch, err));
     /* The digest lets startup and the scrub detect a record that was removed from the file. */

@@ -38,8 +38,9 @@ struct sr_version {
     /* If this is set, `version` is 0. So is create_revision, except in a purge marker, which keeps
      * the revision that bounds its purge there. */
     bool tombstone;
-    bool encrypted;   /* the value is encrypted with its subject's key (subject_value.h) */
-    uint64_t time_ms; /* the commit time of its revision, since 1970 (decision 0089) */
+    bool encrypted;       /* the value is encrypted with its subject's key (subject_value.h) */
+    uint16_t author_size; /* of its packed author (version_author.h); 0: it has none */
+    uint64_t time_ms;     /* the commit time of its revision, since 1970 (decision 0089) */
 };
 
 /* The size of the value in a response, plus the overhead of its subject's encryption at most.
@@ -100,6 +101,10 @@ int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
  * so it may still be compressed or encrypted with its subject's key (erasure/subject_value.h). */
 int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                   struct sr_buf *value, struct sr_err *err);
+/* The same for the packed author of @version (version_author.h). LMDB has it in one ciphertext with
+ * the value, so this costs as much as reading that. */
+int sr_view_author(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                   struct sr_buf *author, struct sr_err *err);
 
 /* Reads the live keys of an interval at one revision, in key order. */
 struct sr_scan;
@@ -148,11 +153,11 @@ struct sr_view *sr_writer_view(struct sr_store *store);
 bool sr_view_is_writer(const struct sr_view *view);
 
 /* Add a version to the active memtable. Other threads see it only once its revision is
- * published. Key and value are copied. Versions must be added in ascending order of (revision,
- * sub), and a revision may change a key only once. The flush appends them in that order, and the
- * index has one row for each key and revision. */
+ * published. The key, the value, and the packed author are copied. Versions must be added in
+ * ascending order of (revision, sub), and a revision may change a key only once. The flush appends
+ * them in that order, and the index has one row for each key and revision. */
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,
-                   const struct sr_version *version);
+                   struct sr_bytes author, const struct sr_version *version);
 /* Records that the last added version detached its key from @lease (0: none). Call it directly
  * after sr_writer_add. The flush needs it to delete the key's row for that lease. */
 void sr_writer_detach(struct sr_store *store, int64_t lease);

@@ -58,9 +58,15 @@ void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STA
 }
 
 void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct sr_bytes value,
-                        const struct sr_version *version)
+                        struct sr_bytes author, const struct sr_version *version)
 {
     uint8_t head[1 + 4 + 4 + 4 + 5 * 8];
+    if (author.size > 0) {
+        head[0] = SR_HASH_AUTHOR;
+        sr_put_u16(head + 1, (uint16_t)author.size);
+        update(hash, head, 1 + 2);
+        update(hash, author.data, author.size);
+    }
     /* The value is hashed as the Raft log has it, so all members hash the same bytes, and none has
      * to decompress it. Compressed bytes would mean something else in an uncompressed value, so the
      * hash must include that difference. The same holds for encryption with a subject's key, which

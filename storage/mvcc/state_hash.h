@@ -45,6 +45,7 @@ enum sr_hash_kind {
     SR_HASH_ERASURE,
     SR_HASH_POLICY,
     SR_HASH_DICTIONARIES,
+    SR_HASH_AUTHOR, /* no system record: precedes a put or a delete that has an author */
 };
 
 struct sr_statehash;
@@ -59,9 +60,9 @@ void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STA
                         int64_t revision);
 /* Adds a put or a delete. @value is as stored: after compression and its subject's encryption. The
  * same bytes mean something else without those steps, so SR_HASH_PLAIN_SIZE and
- * SR_HASH_ENCRYPTED_PUT mark them. */
+ * SR_HASH_ENCRYPTED_PUT mark them. @author is packed, and may be empty. */
 void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct sr_bytes value,
-                        const struct sr_version *version);
+                        struct sr_bytes author, const struct sr_version *version);
 /* Adds a change of the compact revision. The removal of versions is not hashed, because each
  * node does that at its own pace. */
 void sr_statehash_compaction(struct sr_statehash *hash, int64_t compact_revision);

@@ -391,22 +391,24 @@ int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
     return SR_OK;
 }
 
-int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
-                  struct sr_buf *value, struct sr_err *err)
+/* Returns the entry of @version, or NULL if its record is only in LMDB. Of the memtables, only the
+ * active and the frozen one have values and authors. */
+static const struct sr_memtable_entry *
+entry_with_value(const struct sr_view *view, struct sr_bytes key, const struct sr_version *version)
 {
     const struct sr_memtable_entry *entry =
         sr_memtables_get(view->tables, SR_TABLES_WITH_VALUES, key, version->mod_revision);
+    return entry != NULL && entry->version.mod_revision == version->mod_revision ? entry : NULL;
+}
+
+/* Appends the value and then the author of @version to @out. */
+static int read_record(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                       struct sr_buf *out, struct sr_err *err)
+{
     uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
     size_t encrypted_name_size;
     int status;
 
-    /* Only the active and frozen memtables have values. Any other version has its record in
-     * LMDB. */
-    if (entry != NULL && entry->version.mod_revision == version->mod_revision) {
-        struct sr_bytes bytes = sr_memtable_value(entry);
-        sr_buf_append(value, bytes.data, bytes.size);
-        return SR_OK;
-    }
     /* The caller has found @version through a successful read, which rules out both a view that
      * failed to open and a key that is too long. */
     sr_check(view->open_status == SR_OK && key.size <= SR_KEY_BYTES_MAX);
@@ -415,6 +417,36 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
         sr_name_encrypt(view->store->lmdb.codec, key.data, key.size, encrypted_name);
     status = sr_record_read(&view->decryptor, view->log,
                             (struct sr_bytes){encrypted_name, encrypted_name_size}, version,
-                            &view->scratch, value, &view->err);
+                            &view->scratch, out, &view->err);
     return status == SR_OK ? SR_OK : sr_view_failed(view, err);
+}
+
+int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                  struct sr_buf *value, struct sr_err *err)
+{
+    const struct sr_memtable_entry *entry = entry_with_value(view, key, version);
+    if (entry != NULL) {
+        sr_buf_append(value, entry->value, entry->version.value_size);
+        return SR_OK;
+    }
+    SR_TRY(read_record(view, key, version, value, err));
+    value->size -= version->author_size;
+    return SR_OK;
+}
+
+int sr_view_author(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                   struct sr_buf *author, struct sr_err *err)
+{
+    if (version->author_size == 0) {
+        return SR_OK;
+    }
+    const struct sr_memtable_entry *entry = entry_with_value(view, key, version);
+    if (entry != NULL) {
+        sr_buf_append(author, entry->author, entry->version.author_size);
+        return SR_OK;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf record = {0};
+    SR_TRY(read_record(view, key, version, &record, err));
+    sr_buf_append(author, record.data + version->value_size, version->author_size);
+    return SR_OK;
 }

@@ -43,19 +43,19 @@ bool sr_view_is_writer(const struct sr_view *view)
 }
 
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,
-                   const struct sr_version *version)
+                   struct sr_bytes author, const struct sr_version *version)
 {
     /* The caller must have rejected a longer key, because the buffers for encrypted names have a
      * fixed size. */
     sr_check(key.size <= SR_KEY_BYTES_MAX);
-    sr_memtable_add(store->active, key, value, version);
+    sr_memtable_add(store->active, key, value, author, version);
     /* The cached counts are those of Range responses, which never include internal keys such as
      * the chunks of blobs. */
     if (!sr_key_is_internal(key)) {
         sr_count_index_apply(store->counts, key, version);
     }
     /* This estimate lets the client's share of the database be charged before the flush. */
-    store->active->version_bytes += sr_share_version_bytes(key.size, value.size);
+    store->active->version_bytes += sr_share_version_bytes(key.size, value.size + author.size);
     /* Scans of this thread skip gaps, which are intervals known to have only deleted keys. They
      * would miss this version if its key stayed inside one. There are two sets, because a scan may
      * be allowed to skip the deletions before the compact revision while it must still be charged

@@ -297,18 +297,21 @@ int sr_snapshot_request_read(struct sr_reader *reader, struct sr_dedup_entry **r
 
 size_t sr_snapshot_version_bytes(const struct sr_snapshot_version *version)
 {
-    return 8 + 2 + sr_header_bytes(&version->version) + version->key.size + version->value.size;
+    return 8 + 2 + sr_header_bytes(&version->version) + version->key.size + version->value.size +
+           version->author.size;
 }
 
 void sr_snapshot_version_pack(const struct sr_snapshot_version *version, struct sr_buf *chunk)
 {
     sr_check(version->key.size > 0 && version->key.size <= SR_KEY_BYTES_MAX);
     sr_check(version->value.size == version->version.value_size);
+    sr_check(version->author.size == version->version.author_size);
     sr_buf_append_u64(chunk, (uint64_t)version->version.mod_revision);
     sr_buf_append_u16(chunk, (uint16_t)version->key.size);
     sr_header_pack(sr_buf_extend(chunk, sr_header_bytes(&version->version)), &version->version);
     sr_buf_append(chunk, version->key.data, version->key.size);
     sr_buf_append(chunk, version->value.data, version->value.size);
+    sr_buf_append(chunk, version->author.data, version->author.size);
 }
 
 int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_version *ret,
@@ -324,6 +327,7 @@ int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_versio
     SR_TRY(sr_header_read(reader, (int64_t)revision, &ret->version, err));
     ret->key = sr_read_bytes(reader, key_size);
     ret->value = sr_read_bytes(reader, ret->version.value_size);
+    ret->author = sr_read_bytes(reader, ret->version.author_size);
     if (reader->failed) {
         return sr_err_set(err, SR_CORRUPT, "truncated key version");
     }

@@ -24,7 +24,7 @@
  *    'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
  *                 `request`, after the last request
  *    'V' versions revision u64, name size u16, header (storage/mvcc/lmdb/header.h), name,
- *                 value; only those that a compaction to the compact revision would keep
+ *                 value, author; only those that a compaction to the compact revision would keep
  *    'T' trailer  requests u64, versions u64, bytes of the preceding chunks u64
  *
  * A snapshot's ID is a prefix of the SHA-256 of its header, so two snapshots of the same point have
@@ -94,6 +94,7 @@ struct sr_snapshot_version {
     struct sr_version version;
     struct sr_bytes key;
     struct sr_bytes value;
+    struct sr_bytes author; /* packed (storage/mvcc/version_author.h) */
 };
 size_t sr_snapshot_version_bytes(const struct sr_snapshot_version *version);
 void sr_snapshot_version_pack(const struct sr_snapshot_version *version, struct sr_buf *chunk);

@@ -188,12 +188,12 @@ static bool follows(const struct sr_snapshot_position *position, const struct sr
 
 /* Adds @event. Sets @ret_full instead if the chunk ends before it. */
 static int add_event(struct sr_incremental_reader *reader, const struct sr_event *event,
-                     const struct sr_buf *plain, struct sr_snapshot_position *after, bool *ret_full,
-                     struct sr_err *err)
+                     struct sr_snapshot_position *after, bool *ret_full, struct sr_err *err)
 {
     struct sr_snapshot_version version = {.version = event->version,
                                           .key = event->key,
-                                          .value = {plain->data, event->version.value_size}};
+                                          .value = event->value,
+                                          .author = event->author};
 
     if (!follows(after, &event->version)) {
         return sr_err_set(err, SR_REJECTED,
@@ -235,7 +235,7 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
                        : sr_err_set(err, SR_REJECTED, "revision %lld is missing", (long long)last);
         }
         SR_TRY(status);
-        SR_TRY(add_event(reader, &event, &events.plain, after, &is_full, err));
+        SR_TRY(add_event(reader, &event, after, &is_full, err));
     }
     return is_full ? SR_OK : SR_AGAIN;
 }

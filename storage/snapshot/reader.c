@@ -265,12 +265,13 @@ static bool ends_before(const struct sr_snapshot_reader *reader,
 
 /* Adds @event unless it is superseded. Sets @ret_full instead if the chunk ends before it. */
 static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
-                     const struct sr_event *event, const struct sr_buf *plain,
-                     struct sr_snapshot_position *after, bool *ret_full, struct sr_err *err)
+                     const struct sr_event *event, struct sr_snapshot_position *after,
+                     bool *ret_full, struct sr_err *err)
 {
     struct sr_snapshot_version version = {.version = event->version,
                                           .key = event->key,
-                                          .value = {plain->data, event->version.value_size}};
+                                          .value = event->value,
+                                          .author = event->author};
     int status = reader->compacted
                      ? SR_OK
                      : sr_check_retained(view, reader->retention, reader->state.compact_revision,
@@ -306,7 +307,7 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
             return SR_OK;
         }
         SR_TRY(status);
-        SR_TRY(add_event(reader, view, &event, &events.plain, after, &is_full, err));
+        SR_TRY(add_event(reader, view, &event, after, &is_full, err));
     }
     return is_full ? SR_OK : SR_AGAIN;
 }

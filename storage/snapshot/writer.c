@@ -301,7 +301,7 @@ static void add_version(struct sr_store *store, const struct sr_snapshot_version
 {
     int64_t id = version->version.lease;
     struct sr_lease lease;
-    sr_writer_add(store, version->key, version->value, &version->version);
+    sr_writer_add(store, version->key, version->value, version->author, &version->version);
     if (id != 0 && !sr_lease_find(store, id, &lease)) {
         sr_writer_detach(store, id);
     }

@@ -13,13 +13,16 @@
  * turns that into the client's error. Every other status passes through, and stops the node.
  */
 #include "base/check.h"
+#include "proto/attribution.h"
 #include "proto/budgets.h"
 #include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/validate.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/version_author.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/catalog.h"
@@ -202,6 +205,36 @@ static int dispatch(struct sr_change *change, const Strongroom__Command *command
     }
 }
 
+/* Returns the packed author of the versions that @command writes, which is in @out. Only a client's
+ * own puts and deletes have one. The end user of an erasure can be the erased person, whom its
+ * tombstones must not name. */
+static struct sr_bytes author_of_versions(const Strongroom__Command *command,
+                                          uint8_t out[SR_VERSION_AUTHOR_BYTES_MAX])
+{
+    bool has_author = command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+                      command->operation_case == STRONGROOM__COMMAND__OPERATION_DELETE_RANGE ||
+                      command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN ||
+                      (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
+                       command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE);
+    if (!has_author) {
+        return (struct sr_bytes){0};
+    }
+    char text[SR_AUTHOR_CHARS];
+    const char *name = command->actor;
+    if (command->user != NULL && command->user->user[0] != 0) {
+        /* Records are written with the user's permissions, so a login is named even over the
+         * certificate of an administrator. */
+        Strongroom__Caller caller = *command->user;
+        caller.administrator = false;
+        name = sr_author_of(command->actor, &caller, text);
+    }
+    struct sr_bytes stated = sr_bytes_from(command->attribution);
+    struct sr_version_author author = {.name = sr_bytes_of(name),
+                                       .on_behalf_of = sr_attribution_get(stated, SR_ON_BEHALF_OF),
+                                       .purpose = sr_attribution_get(stated, SR_PURPOSE)};
+    return sr_version_author_pack(&author, out);
+}
+
 static int execute(struct sr_store *store, const Strongroom__Command *command, uint64_t term,
                    struct sr_reply *reply, struct sr_err *err)
 {
@@ -221,6 +254,9 @@ static int execute(struct sr_store *store, const Strongroom__Command *command, u
     change.touched = context->audit->is_enabled ? &context->audit->description.keys : NULL;
     change.patterns = context->patterns;
     change.cost = &context->cost;
+    uint8_t author[SR_VERSION_AUTHOR_BYTES_MAX];
+    change.author = author_of_versions(command, author);
+    change.cost->author_weight = change.author.size / SR_COST_UNIT_BYTES;
     change.plain_sizes = &plain_sizes;
     /* If the receiving node has seen rows for all subjects of the puts, and those are still valid,
      * the puts skip their lookups. */

@@ -51,7 +51,7 @@ static void put(struct sr_store *store, unsigned number, size_t size)
                                  .value_size = (uint32_t)size};
     memset(value, (int)number, size);
     sr_writer_add(store, (struct sr_bytes){name, sizeof(name)}, (struct sr_bytes){value, size},
-                  &version);
+                  (struct sr_bytes){0}, &version);
     store->apply.revision = revision;
     sr_store_publish(store, store->apply.applied_index + 1);
 }

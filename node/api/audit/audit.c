@@ -10,6 +10,7 @@
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
 #include "proto/command.h"
+#include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 
@@ -73,8 +74,6 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
 void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command)
 {
     command->client = (ProtobufCBinaryData){call->client.size, sr_unconst(call->client.data)};
-    command->attribution =
-        (ProtobufCBinaryData){call->attribution.size, sr_unconst(call->attribution.data)};
 }
 
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
@@ -93,6 +92,7 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(EVENT, event, &event);
     Strongroom__Command command = SR_COMMAND(AUDIT, audit, &change);
     command.actor = sr_unconst(call->actor);
+    command.attribution = sr_binary_from(call->attribution);
     api_audit_fill_client(call, &command);
     return api_propose_internal(api, &command, pending);
 }

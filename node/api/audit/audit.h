@@ -60,7 +60,7 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
                                const ProtobufCMessage *message);
 
-/* Adds the certificate, address, and attribution of @call to @command, which borrows them. */
+/* Adds the certificate and the address of @call to @command, which borrows them. */
 void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command);
 
 /* Notes that @call, which was admitted, has read the audit log after entry @after, up to @last. */

@@ -18,6 +18,7 @@
 #include "node/api/core/request_id.h"
 #include "node/api/core/shares.h"
 #include "proto/command.h"
+#include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/encryption/aead.h"
 
@@ -116,6 +117,7 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
     command->origin = api->origin;
     command->sequence = pending->sequence;
     command->actor = sr_unconst(call->actor);
+    command->attribution = sr_binary_from(call->attribution);
     command->wall_ms = sr_clock_wall_ms();
     /* With a request ID, apply recognizes the retry of a write, and returns the stored result. */
     api_request_set_id(call, command, request_id);

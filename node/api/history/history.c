@@ -138,8 +138,7 @@ static int read_page(struct sr_api *api, struct api_pending *pending,
         return sr_reject(err, SR_API_SUBJECT_HIDDEN);
     }
     return sr_versions_list((const Strongroom__V1__HistoryRequest *)request, view,
-                            api_may_read_audit(api, pending->call), &list_read_of(pending)->body,
-                            err);
+                            &list_read_of(pending)->body, err);
 }
 
 static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_view *view,

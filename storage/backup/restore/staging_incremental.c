@@ -118,8 +118,8 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     if (header->tombstone && sr_key_is_internal(version->key)) {
         infer_compaction(staged, version->key, header->mod_revision);
     }
-    sr_writer_add(staged->writer->store, version->key, version->value, header);
-    sr_statehash_event(staged->hash, version->key, version->value, header);
+    sr_writer_add(staged->writer->store, version->key, version->value, version->author, header);
+    sr_statehash_event(staged->hash, version->key, version->value, version->author, header);
     /* The new cluster's commit times must not fall below the restored ones, because a time is
      * mapped to a revision by bisection. */
     (void)sr_timeline_commit(&staged->state.timeline, header->time_ms);

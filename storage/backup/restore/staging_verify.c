@@ -77,12 +77,12 @@ struct readback {
     uint64_t versions;
 };
 
-static int add_event(struct readback *readback, const struct sr_event *event,
-                     const struct sr_buf *plain, struct sr_err *err)
+static int add_event(struct readback *readback, const struct sr_event *event, struct sr_err *err)
 {
     struct sr_snapshot_version version = {.version = event->version,
                                           .key = event->key,
-                                          .value = {plain->data, event->version.value_size}};
+                                          .value = event->value,
+                                          .author = event->author};
 
     sr_buf_clear(&readback->packed);
     sr_snapshot_version_pack(&version, &readback->packed);
@@ -106,7 +106,7 @@ static int read_batch(struct readback *readback, struct sr_err *err)
     struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
     for (unsigned i = 0; i < BATCH_EVENTS; i++) {
         SR_TRY(sr_event_read(&events, readback->revision, readback->sub, &event, err));
-        SR_TRY(add_event(readback, &event, &events.plain, err));
+        SR_TRY(add_event(readback, &event, err));
     }
     return SR_OK;
 }

@@ -327,7 +327,7 @@ static void add_row(struct sr_store *store, struct sr_bytes name, struct sr_byte
     /* Entries also change without a new revision, as when an index is built. So views select
      * them by a sequence number, which takes the place of the revision. */
     active->entry_sequence = ++store->entries.applied;
-    sr_memtable_add(active->entry_rows, name, value,
+    sr_memtable_add(active->entry_rows, name, value, (struct sr_bytes){0},
                     &(struct sr_version){.mod_revision = active->entry_sequence,
                                          .value_size = (uint32_t)value.size});
     active->entry_bytes += CHANGE_BYTES + value.size;

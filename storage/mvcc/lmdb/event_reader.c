@@ -158,8 +158,12 @@ int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, str
 {
     sr_check(reader->record.size > 0); /* sr_event_find comes first */
     sr_buf_clear(&reader->plain);
-    return sr_record_decrypt(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->fields,
-                             &event->version, &reader->plain, err);
+    SR_TRY(sr_record_decrypt(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->fields,
+                             &event->version, &reader->plain, err));
+    event->value = (struct sr_bytes){reader->plain.data, event->version.value_size};
+    event->author =
+        (struct sr_bytes){reader->plain.data + event->value.size, event->version.author_size};
+    return SR_OK;
 }
 
 int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub,

@@ -19,6 +19,9 @@
 struct sr_event {
     struct sr_bytes key; /* decrypted; valid until the reader reads again */
     struct sr_version version;
+    /* These are set once the event is decrypted, and are valid for as long as the key. */
+    struct sr_bytes value;
+    struct sr_bytes author; /* packed (storage/mvcc/version_author.h) */
 };
 
 /* The caller sets decryptor and cursor, which are borrowed. Everything else starts as zero. LMDB
@@ -36,19 +39,19 @@ struct sr_event_reader {
     struct sr_buf record;    /* of the last event */
     struct sr_record fields; /* parsed from @record */
     struct sr_buf key;       /* its key */
-    struct sr_buf plain;     /* its value */
+    struct sr_buf plain;     /* its value and its author */
 };
 
 /* Reads, decrypts, and verifies the first event at or after (@revision, @sub); its position is
  * authenticated with it, so a moved record is rejected. SR_NOT_FOUND, without @err, if there is
  * none; SR_CORRUPT, SR_KEY, SR_IO. The event can be a later one, because compaction leaves holes,
  * and the caller does not know how many events a revision has. To continue, pass the event's
- * revision and its sub plus 1. The value is in reader->plain until the next read. */
+ * revision and its sub plus 1. */
 int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub,
                   struct sr_event *ret, struct sr_err *err);
 /* The same in two steps. The first finds the name and the position (in @ret->version), neither yet
  * authenticated. The second is needed only for events that the caller uses. It must directly follow
- * the first, and leaves the value in reader->plain. A watch thus skips the values of other keys
+ * the first. A watch thus skips the values of other keys
  * without decrypting them. The price is that a corrupt name can make it skip a wanted event, so
  * snapshots and backups use sr_event_read. */
 int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub,

@@ -12,13 +12,15 @@
 
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/mvcc/version_author.h"
 
 /* These flags share a word with the value size, which request limits keep far below them.
  * ENCRYPTED_BIT refers to the key of the value's subject, not to the encryption of the database. */
 #define TOMBSTONE_BIT  UINT32_C(0x80000000)
 #define ENCRYPTED_BIT  UINT32_C(0x40000000)
 #define COMPRESSED_BIT UINT32_C(0x20000000)
-#define FLAG_BITS      (TOMBSTONE_BIT | ENCRYPTED_BIT | COMPRESSED_BIT)
+#define AUTHOR_BIT     UINT32_C(0x10000000)
+#define FLAG_BITS      (TOMBSTONE_BIT | ENCRYPTED_BIT | COMPRESSED_BIT | AUTHOR_BIT)
 
 static int invalid_header(int64_t revision, struct sr_err *err)
 {
@@ -58,9 +60,13 @@ void sr_header_pack(uint8_t *out, const struct sr_version *version)
     sr_put_u32(out + 24, version->sub);
     sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0) |
                              (version->encrypted ? ENCRYPTED_BIT : 0) |
+                             (version->author_size > 0 ? AUTHOR_BIT : 0) |
                              (version->plain_size > 0 ? COMPRESSED_BIT : 0));
     sr_put_u64(out + 32, version->time_ms);
-    (void)pack_plain_size(out + 40, version);
+    uint8_t *end = pack_plain_size(out + 40, version);
+    if (version->author_size > 0) {
+        sr_put_u16(end, version->author_size);
+    }
 }
 
 int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version *ret_version,
@@ -84,6 +90,12 @@ int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version
     };
 
     read_plain_size(reader, (size & COMPRESSED_BIT) != 0, &version);
+    if ((size & AUTHOR_BIT) != 0) {
+        version.author_size = sr_read_u16(reader);
+        if (version.author_size == 0 || version.author_size > SR_VERSION_AUTHOR_BYTES_MAX) {
+            return invalid_header(revision, err);
+        }
+    }
     /* This version will be stored in the short form, which cannot represent a create revision
      * outside this range, or a negative version. It would also turn an encrypted value with version
      * 0 into a tombstone. */
@@ -105,7 +117,9 @@ static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
     out = sr_put_varint(out, (uint64_t)version->version << 1 |
                                  (version->tombstone || version->encrypted));
     out = sr_put_varint(out, (uint64_t)version->lease);
-    return sr_put_varint(out, version->time_ms);
+    out = sr_put_varint(out, version->time_ms);
+    sr_put_u16(out, version->author_size);
+    return out + 2;
 }
 
 static void unpack_short(struct sr_reader *reader, struct sr_version *version)
@@ -121,6 +135,7 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     version->encrypted = number > 1 && (number & 1) != 0;
     version->lease = (int64_t)sr_read_varint(reader);
     version->time_ms = sr_read_varint(reader);
+    version->author_size = sr_read_u16(reader);
 }
 
 /* A failure of the reader persists, so this one test covers all earlier fields. The packers leave
@@ -177,7 +192,10 @@ int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, stru
     }
     struct sr_reader reader = {.data = in.data + in.size - size, .size = size - 1};
     unpack_short(&reader, version);
-    version->value_size = (uint32_t)(in.size - size);
+    if (version->author_size > in.size - size) {
+        return invalid_header(revision, err);
+    }
+    version->value_size = (uint32_t)(in.size - size - version->author_size);
     /* This form has no flag for compression. Any remaining bytes are the plain size. */
     return unpack_end(&reader, sr_reader_left(&reader) > 0, version, err);
 }

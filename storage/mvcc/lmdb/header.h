@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Encodes the plaintext header of a version: every field except its name, revision, and value.
+ * Encodes the plaintext header of a version: every field except its name, revision, value, and
+ * author.
  *
  *    long   create revision u64, version u64, lease u64, sub u32, value size u32 with the
  *           tombstone in the highest bit, time u64; big-endian
  *    short  varints: revision minus create revision, twice the version plus the tombstone, lease,
- *           time. In the index, sub and value size (u32) follow. A record implies both, so
- *           there the header comes last and is followed by one byte with its size.
+ *           time; then the author's size u16. In the index, sub and value size (u32) follow. A
+ *           record implies both, so there the header comes last and is followed by one byte with
+ *           its size.
  *
- * Both forms end with the plain size (u32) if the value is compressed. The third highest bit of the
- * value size flags that; in a record, the header's size does.
+ * Both forms continue with the plain size (u32) if the value is compressed. The third highest bit
+ * of the value size flags that; in a record, the header's size does. The long form then ends with
+ * the author's size (u16) if there is an author, which the fourth highest bit flags.
  *
  * The second highest bit of the long form's value size flags a value that is encrypted with its
  * subject's key. The short form flags that with the tombstone bit and a version above 0. A
@@ -27,7 +30,7 @@
 #include "storage/mvcc/mvcc.h"
 
 /* This fits every form. The longest is that of the index: four varints of up to 10 bytes, 5 bytes
- * for sub, and two sizes of 4. */
+ * for sub, two sizes of 4, and one of 2. */
 #define SR_ANY_HEADER_BYTES 56
 
 /* The long form, which snapshots and backups use. LMDB stores the short form. The plain size lets a
@@ -35,7 +38,7 @@
  * is decompressed. */
 static inline size_t sr_header_bytes(const struct sr_version *version)
 {
-    return version->plain_size > 0 ? 44 : 40;
+    return 40U + (version->plain_size > 0 ? 4U : 0U) + (version->author_size > 0 ? 2U : 0U);
 }
 /* Writes sr_header_bytes to @out. */
 void sr_header_pack(uint8_t *out, const struct sr_version *version);
@@ -55,8 +58,8 @@ size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_v
  * because the create revision is stored relative to it. After SR_CORRUPT, @version may be partly
  * overwritten. */
 int sr_header_unpack_index(struct sr_bytes in, struct sr_version *version, struct sr_err *err);
-/* The same for a record. @in is the value and the header without the padding, so that it ends with
- * the header's size. The caller sets sub from the row's key. */
+/* The same for a record. @in is the value, the author, and the header without the padding, so that
+ * it ends with the header's size. The caller sets sub from the row's key. */
 int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, struct sr_err *err);
 
 #endif

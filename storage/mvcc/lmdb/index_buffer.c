@@ -37,7 +37,8 @@ static size_t entries_of(const struct sr_memtable *memtable)
  * dirty. */
 static size_t cost_of(size_t key_size, const struct sr_version *version)
 {
-    return version->value_size + (key_size > SR_SHORT_NAME_BYTES_MAX ? 4 * key_size : 0);
+    return version->value_size + version->author_size +
+           (key_size > SR_SHORT_NAME_BYTES_MAX ? 4 * key_size : 0);
 }
 
 /* ---- Open ---- */

@@ -5,9 +5,9 @@
  *
  * Each version of a key has a header (its metadata) in `idx`, and a record in `log`. The record
  * has the encrypted name, the links of a long name (its leading parts), and one ciphertext of
- * the value, the header, and padding. It is encrypted as a whole, and then split into rows
- * called chunks. A larger row would need consecutive overflow pages, which LMDB is slow to find
- * in a long free list.
+ * the value, the author, the header, and padding. It is encrypted as a whole, and then split into
+ * rows called chunks. A larger row would need consecutive overflow pages, which LMDB is slow to
+ * find in a long free list.
  */
 #include "storage/mvcc/lmdb/record.h"
 
@@ -277,7 +277,7 @@ int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct
     /* Invalid padding yields the size 0, which the parser of the header rejects. */
     size = size > 0 && plain[size - 1] == PADDING_START ? size - 1 : 0;
     status = sr_header_unpack_record((struct sr_bytes){plain, size}, version, err);
-    value->size += status == SR_OK ? version->value_size : 0;
+    value->size += status == SR_OK ? version->value_size + version->author_size : 0;
     return status;
 }
 
@@ -293,7 +293,8 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
     size_t links = read_head(&reader, &name);
 
     return 1 + encrypted_name_size + (links > 0) + links + SR_ENCRYPTED_OVERHEAD_BYTES +
-           sr_padded_size(version->value_size + sr_header_pack_record(header, version) + 1);
+           sr_padded_size(version->value_size + version->author_size +
+                          sr_header_pack_record(header, version) + 1);
 }
 
 int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
@@ -364,7 +365,7 @@ static bool headers_agree(const struct sr_version *a, const struct sr_version *b
     return a->create_revision == b->create_revision && a->version == b->version &&
            a->lease == b->lease && a->time_ms == b->time_ms && a->value_size == b->value_size &&
            a->tombstone == b->tombstone && a->encrypted == b->encrypted &&
-           a->plain_size == b->plain_size;
+           a->plain_size == b->plain_size && a->author_size == b->author_size;
 }
 
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
@@ -387,7 +388,7 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     /* The caller combines the index's header with this value, so the two must describe the same
      * version. */
     if (!headers_agree(&found, version)) {
-        value->size -= found.value_size;
+        value->size -= found.value_size + found.author_size;
         return sr_err_set(err, SR_CORRUPT, "record of revision %lld: index and log differ",
                           revision);
     }

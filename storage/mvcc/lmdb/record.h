@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Defines how a version is stored in LMDB. The index has its encrypted header (header.h). The log
- * has its record: the size of the encrypted name, that name, and then the encrypted value, header,
- * and padding up to a size class (storage/encryption/padding.h).
+ * has its record: the size of the encrypted name, that name, and then the encrypted value, author,
+ * header, and padding up to a size class (storage/encryption/padding.h).
  *
  * The size of the name is one byte and counts cipher blocks. Integers are big-endian, so that LMDB
  * keys sort by their numeric values.
@@ -112,8 +112,9 @@ struct sr_record {
     struct sr_bytes encrypted;
 };
 
-/* Flush thread: set @out to the record of @version. Header and padding are appended to @value for
- * that. The three are then encrypted together, without another copy of the value. */
+/* Flush thread: set @out to the record of @version. @value has its value and then its author.
+ * Header and padding are appended to that. All are then encrypted together, without another copy of
+ * the value. */
 int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                       const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                       struct sr_err *err);
@@ -135,8 +136,8 @@ int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct
 int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
                     struct sr_err *err);
 /* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and
- * append the value to @value. SR_CORRUPT, SR_KEY. After an error, @value has its previous size, so
- * the caller sees no unauthenticated bytes. */
+ * append the value and then the author to @value. SR_CORRUPT, SR_KEY. After an error, @value has
+ * its previous size, so the caller sees no unauthenticated bytes. */
 int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
                       struct sr_version *version, struct sr_buf *value, struct sr_err *err);
 /* Returns the size of the record of @version, whose first chunk is @first. Records store no size
@@ -146,7 +147,8 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
 /* Moves @cursor, on the log table, to a chunk of the record of @version. SR_CORRUPT if missing. */
 int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
                          MDB_val *ret, struct sr_err *err);
-/* Reads the record of @version through @cursor, on the log table, and appends its value to @value.
+/* Reads the record of @version through @cursor, on the log table, and appends its value and then
+ * its author to @value.
  * @scratch is used to join the chunks. @encrypted_name and @version come from the index. SR_CORRUPT
  * if the record is missing, is not authentic, or differs from them. SR_KEY. Decryption alone would
  * also accept the record of another key, and the caller would combine its value with the index's

@@ -45,7 +45,7 @@ struct sr_memtable_index {
     _Atomic uint64_t *buckets;
     struct sr_memtable_entry *log_last;
     size_t log_size;
-    size_t shared_key_bytes; /* of versions that share a slot; a flush writes the key for each */
+    size_t shared_bytes; /* of shared keys and authors, which a flush writes for each version */
     _Atomic(const struct sample *) newest_sample; /* the oldest one is at the first entry */
     pthread_mutex_t tree_mutex;                   /* held for one root-to-leaf descent */
     struct sr_memtable_node *root;                /* NULL: the table is empty */
@@ -566,7 +566,7 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     if (is_new) {
         slot = slot_new(index, key, hash);
     } else {
-        index->shared_key_bytes += key.size;
+        index->shared_bytes += key.size;
         link_older(entry, atomic_load_explicit(&slot->newest, memory_order_relaxed));
     }
     entry->key = slot->bytes;
@@ -583,19 +583,31 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     atomic_store_explicit(&memtable->entries, entries + 1, memory_order_relaxed);
     atomic_store_explicit(&memtable->bytes,
                           sr_plain_bytes(&index->arena) + sr_plain_bytes(&index->values) +
-                              sr_plain_bytes(&index->nodes) + index->shared_key_bytes +
+                              sr_plain_bytes(&index->nodes) + index->shared_bytes +
                               sr_plain_bytes(&memtable->by_lease.arena),
                           memory_order_relaxed);
 }
 
+/* Returns a copy of @author. All versions of a command have the same one, so the deletion of many
+ * keys stores it once. */
+static const uint8_t *keep_author(struct sr_memtable_index *index, struct sr_bytes author)
+{
+    if (index->log_last != NULL && sr_bytes_equal(sr_memtable_author(index->log_last), author)) {
+        index->shared_bytes += author.size;
+        return index->log_last->author;
+    }
+    return memcpy(sr_plain_alloc(&index->values, author.size), author.data, author.size);
+}
+
 void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct sr_bytes value,
-                     const struct sr_version *version)
+                     struct sr_bytes author, const struct sr_version *version)
 {
     struct sr_memtable_index *index = memtable->index;
     struct sr_memtable_entry *entry = sr_plain_alloc(&index->arena, sizeof(*entry));
 
-    sr_check(value.size == version->value_size);
+    sr_check(value.size == version->value_size && author.size == version->author_size);
     entry->version = *version;
+    entry->author = author.size > 0 ? keep_author(index, author) : NULL;
     if (value.size > 0) {
         entry->value = memcpy(sr_plain_alloc(&index->values, value.size), value.data, value.size);
     }

@@ -78,7 +78,8 @@ struct sr_memtable {
      * uses it to choose between the memtables and LMDB. It is set before the table is published. */
     int64_t after;
     atomic_size_t entries;
-    atomic_size_t bytes; /* of the versions, the tree, and by_lease; a key counts per version */
+    atomic_size_t
+        bytes; /* of the versions, the tree, and by_lease; keys and authors count per version */
 
     /* The deduplication entries to flush with this table. Owned by the apply thread until the
      * freeze, then by the flush thread, which passes them to sr_requests_write and
@@ -146,6 +147,7 @@ struct sr_memtable_entry {
     /* Entries from sr_memtable_add_header(s) are allocated only up to here, to save memory. The
      * fields below must not be accessed in them. */
     const uint8_t *value;
+    const uint8_t *author; /* consecutive versions with the same author share these bytes */
     _Atomic(struct sr_memtable_entry *) log_next; /* see sr_memtable_log_next */
     struct sr_memtable_entry *lease_next; /* an older one of the same lease: memtable_leases.h */
     int64_t lease_before; /* lease this version detached the key from; 0: none; flush thread only */
@@ -174,10 +176,10 @@ void sr_memtable_ref(struct sr_memtable *memtable);
 void sr_memtable_unref(struct sr_memtable *memtable);
 
 /* Add a version. Only one thread may write, and versions come in ascending order of
- * (mod_revision, sub). Key and value are copied. Readers can find the version at once, so they
- * must ignore revisions that are not published. */
+ * (mod_revision, sub). Key, value, and author are copied. Readers can find the version at once, so
+ * they must ignore revisions that are not published. */
 void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct sr_bytes value,
-                     const struct sr_version *version);
+                     struct sr_bytes author, const struct sr_version *version);
 /* Records that the last added version detached its key from @lease. The flush needs that to delete
  * the key from LMDB's list for that lease. */
 void sr_memtable_detach(struct sr_memtable *memtable, int64_t lease);
@@ -237,6 +239,11 @@ static inline struct sr_bytes sr_memtable_key(const struct sr_memtable_entry *en
 static inline struct sr_bytes sr_memtable_value(const struct sr_memtable_entry *entry)
 {
     return (struct sr_bytes){entry->value, entry->version.value_size};
+}
+
+static inline struct sr_bytes sr_memtable_author(const struct sr_memtable_entry *entry)
+{
+    return (struct sr_bytes){entry->author, entry->version.author_size};
 }
 
 #endif

@@ -17,6 +17,21 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
 
+/* Gets the version of @key that was written at exactly @revision, or leaves @ret unchanged. A
+ * compacted or purged one counts as missing even if this node still stores it. Other members may
+ * have removed it, and its chunks may be deleted. */
+static int get_earlier_source(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                              struct sr_version *ret, struct sr_err *err)
+{
+    struct sr_version version = {0};
+    int status = revision > 0 ? sr_view_get(view, key, revision, &version, err) : SR_NOT_FOUND;
+    if (status == SR_OK && version.mod_revision == revision) {
+        status = sr_view_check_retained(view, key, &version, err);
+        *ret = status == SR_OK ? version : *ret;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 /* Gets the version of the blob to copy, or of the open upload. It is zeroed if there is none. That
  * is no error here, because only apply may reject a missing source: the receiving node can lag
  * behind. */
@@ -25,6 +40,10 @@ static int get_source(struct sr_view *view, const Etcdserverpb__PutRequest *put,
 {
     const Etcdserverpb__BlobSource *source = put->blob;
     *ret = (struct sr_version){0};
+    if (source->copy.len > 0 && source->copy_revision != 0) {
+        return get_earlier_source(view, sr_bytes_from(source->copy), source->copy_revision, ret,
+                                  err);
+    }
     if (source->copy.len > 0) {
         int status = sr_view_get(view, sr_bytes_from(source->copy), INT64_MAX, ret, err);
         return status == SR_NOT_FOUND ? SR_OK : status;

@@ -65,6 +65,9 @@ struct sr_change {
     /* The store's compact revision before the change. Members remove older versions at different
      * times, so a result may depend on this number, but not on which of those are still stored. */
     int64_t compact_revision;
+    /* Packed (storage/mvcc/version_author.h), and stored in each version of a record. Empty: the
+     * cluster makes this change by itself. */
+    struct sr_bytes author;
     uint32_t events; /* puts and deletes so far */
     /* The keys whose values are encrypted for a subject, a person who can be erased. NULL: none. */
     const struct sr_subject_patterns *patterns;

@@ -20,8 +20,8 @@
  * key of a lease, and ERASE for each key of a subject (a person who is being erased). These numbers
  * decide which commands are rejected, so members with different ones would diverge. */
 enum { PUT = 2, OWN_PUT = 8, AUTHORIZE = 1, REVOKE = 3, ERASE = 3 };
-_Static_assert((AUTHORIZE + REVOKE) * SR_LEASE_WEIGHT_MAX <= SR_COMMAND_COST_MAX,
-               "every lease can be revoked");
+_Static_assert((AUTHORIZE + REVOKE + 1) * SR_LEASE_WEIGHT_MAX <= SR_COMMAND_COST_MAX,
+               "every lease can be revoked by an author of weight 1");
 /* Each range of a transaction is compared with all of its earlier puts. One comparison is cheap,
  * but their number is quadratic. */
 #define COMPARISONS_PER_UNIT 64
@@ -33,6 +33,7 @@ struct put {
 
 /* The totals of some live keys. */
 struct extent {
+    size_t keys;
     size_t weight;
     size_t value_bytes;
     size_t largest_value_bytes;
@@ -73,6 +74,7 @@ void sr_cost_bytes(struct sr_cost *cost, size_t size)
 
 static void extend(struct extent *extent, struct sr_bytes key, size_t value_bytes)
 {
+    extent->keys++;
     extent->weight += sr_key_weight(key);
     extent->value_bytes += value_bytes;
     if (value_bytes > extent->largest_value_bytes) {
@@ -173,7 +175,7 @@ int sr_cost_put(struct sr_cost *cost, const Etcdserverpb__PutRequest *request, s
 {
     const struct sr_interval key = {.begin = sr_bytes_from(request->key)};
     struct extent old = {0};
-    sr_work_spend(&cost->work, PUT * sr_key_weight(key.begin));
+    sr_work_spend(&cost->work, PUT * sr_key_weight(key.begin) + cost->author_weight);
     /* The put of a blob, a value that is stored in chunks, also reads its source, writes a
      * reference that contains the key, and deletes the short key of its upload. */
     if (request->blob != NULL) {
@@ -201,7 +203,7 @@ int sr_cost_delete(struct sr_cost *cost, const struct sr_interval *keys, bool pr
      * measured. Their weight is charged a second time for writing the tombstones. */
     struct extent extent = {0};
     int status = measure(cost->view, keys, INT64_MAX, &cost->work, &extent, err);
-    sr_work_spend(&cost->work, extent.weight);
+    sr_work_spend(&cost->work, extent.weight + extent.keys * cost->author_weight);
     sr_cost_bytes(cost, prev_kv ? extent.value_bytes : 0);
     return status;
 }
@@ -243,7 +245,8 @@ void sr_cost_lease(struct sr_cost *cost, const struct sr_lease_summary *lease,
                    enum sr_lease_use use)
 {
     sr_work_spend(&cost->work,
-                  (size_t)lease->weight * (use == SR_LEASE_REVOKE ? REVOKE : AUTHORIZE));
+                  (size_t)lease->weight *
+                      (use == SR_LEASE_REVOKE ? REVOKE + cost->author_weight : AUTHORIZE));
 }
 
 int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, bool rewrites,

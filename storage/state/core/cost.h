@@ -33,6 +33,9 @@ struct sr_cost {
     /* What compacting the command will free. It is not charged. The caller's share of the database,
      * which is its quota, gets these bytes back after a compaction. */
     size_t obsolete_bytes;
+    /* What each new version costs for its author: one unit for each full SR_COST_UNIT_BYTES. The
+     * request has the author once, so the size of a log entry does not bound these copies. */
+    size_t author_weight;
     struct sr_buf puts; /* of a transaction so far, which its later operations see */
 };
 
@@ -66,7 +69,8 @@ int sr_cost_range(struct sr_cost *cost, const Etcdserverpb__RangeRequest *reques
  * to delete them. */
 enum sr_lease_use { SR_LEASE_AUTHORIZE, SR_LEASE_REVOKE };
 /* Charges for visiting the keys of a lease. Both uses of one lease together fit in a budget.
- * Otherwise, a lease could become impossible to revoke. */
+ * Otherwise, a lease could become impossible to revoke. Only an author of 256 bytes or more can
+ * exceed it, and an expiry has none. */
 void sr_cost_lease(struct sr_cost *cost, const struct sr_lease_summary *lease,
                    enum sr_lease_use use);
 

@@ -13,7 +13,7 @@
  *    page token: the revision of the first page u64, the revision to list next u64,
  *                the key epoch of the first page u32, the selection, key
  *    selection:  min_revision u64, max_revision u64, min_time_ms u64, max_time_ms u64,
- *                oldest_first u8
+ *                flags u8 (1: oldest_first, 2: with_previous)
  *
  * A key's oldest listed version is the one that was live at its own compact revision, because older
  * ones are removed at different times on different nodes. Erased versions are not listed. They are
@@ -32,7 +32,7 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/state/history/author.h"
+#include "storage/mvcc/version_author.h"
 #include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 
@@ -45,13 +45,13 @@
 struct page {
     const Strongroom__V1__HistoryRequest *request;
     struct sr_view *view;
-    struct sr_authors *authors; /* NULL: they are not shown */
     struct sr_buf *body;
     struct sr_work work;
     int64_t left;     /* how many more versions fit */
     int64_t revision; /* of the first page */
     struct sr_retention retention;
-    int64_t compacted; /* the compact revision of the current key */
+    int64_t compacted;    /* the compact revision of the current key */
+    int64_t min_revision; /* of the current key, which with_previous can lower */
     struct sr_read_guard guard;
     uint8_t selection[SELECTION_BYTES];
     /* The inclusive upper bounds, also if the request has none. */
@@ -85,6 +85,23 @@ static uint32_t plain_size_of(const struct sr_version *version)
                                    : version->value_size;
 }
 
+static void append_text(struct sr_buf *body, enum sr_response_tag tag, struct sr_bytes text)
+{
+    if (text.size > 0) {
+        size_t content = sr_response_begin(body, tag);
+        sr_buf_append(body, text.data, text.size);
+        sr_response_end(body, content);
+    }
+}
+
+void sr_versions_append_author(struct sr_buf *body, struct sr_bytes author)
+{
+    struct sr_version_author fields = sr_version_author_unpack(author);
+    append_text(body, SR_TAG_VERSION_AUTHOR, fields.name);
+    append_text(body, SR_TAG_VERSION_ON_BEHALF_OF, fields.on_behalf_of);
+    append_text(body, SR_TAG_VERSION_PURPOSE, fields.purpose);
+}
+
 static int pack_version(struct page *page, struct sr_bytes key, const struct sr_version *version,
                         struct sr_err *err)
 {
@@ -93,6 +110,9 @@ static int pack_version(struct page *page, struct sr_bytes key, const struct sr_
     page->left--;
     if (with_value) {
         sr_work_spend_value(&page->work, version);
+    } else if (version->author_size > 0) {
+        /* The author is decrypted together with the stored value. */
+        sr_work_spend(&page->work, version->value_size / 1024);
     }
     size_t content = sr_response_begin(body, SR_TAG_HISTORY_VERSIONS);
     SR_TRY(
@@ -104,9 +124,11 @@ static int pack_version(struct page *page, struct sr_bytes key, const struct sr_
     sr_response_number(body, SR_TAG_VERSION_DELETED, version->tombstone);
     sr_response_number(body, SR_TAG_VERSION_TIME_MS, (int64_t)version->time_ms);
     sr_response_number(body, SR_TAG_VERSION_SIZE, plain_size_of(version));
-    if (page->authors != NULL) {
-        SR_TRY(sr_author_pack(page->authors, page->view, version->mod_revision, &page->work, body,
-                              err));
+    SR_AUTO(sr_buf_wipe) struct sr_buf author = {0};
+    SR_TRY(sr_view_author(page->view, key, version, &author, err));
+    sr_versions_append_author(body, sr_buf_bytes(&author));
+    if (page->request->with_previous && page->compacted > 0) {
+        sr_response_number(body, SR_TAG_VERSION_COMPACT_REVISION, page->compacted);
     }
     sr_response_end(body, content);
     return SR_OK;
@@ -208,7 +230,7 @@ static int64_t larger(int64_t a, int64_t b)
 
 static bool is_within_bounds(const struct page *page, const struct sr_version *version)
 {
-    return version->mod_revision >= page->request->min_revision &&
+    return version->mod_revision >= page->min_revision &&
            version->mod_revision <= page->max_revision &&
            version->time_ms >= page->request->min_time_ms && version->time_ms <= page->max_time_ms;
 }
@@ -248,7 +270,7 @@ static int list_oldest_first(struct page *page, struct sr_bytes key, int64_t rev
         if (page->request->min_time_ms != 0) {
             SR_TRY(find_time(page, key, page->request->min_time_ms - 1, &too_early, err));
         }
-        revision = larger(larger(lowest, page->request->min_revision), too_early + 1);
+        revision = larger(larger(lowest, page->min_revision), too_early + 1);
     } else if (revision < lowest) {
         /* The token's version was compacted since the previous page. In the other order, that only
          * ends the list earlier. Here it would leave a gap that the client cannot see. */
@@ -271,6 +293,26 @@ static int list_oldest_first(struct page *page, struct sr_bytes key, int64_t rev
     return SR_OK;
 }
 
+/* Sets page->min_revision for @key. With with_previous, it includes the value that the key's first
+ * version within the revision bounds has replaced, if there are both. */
+static int find_min_revision(struct page *page, struct sr_bytes key, struct sr_err *err)
+{
+    page->min_revision = page->request->min_revision;
+    if (!page->request->with_previous || page->min_revision <= 1) {
+        return SR_OK;
+    }
+    struct sr_version version = {0};
+    sr_work_spend(&page->work, 2 * sr_key_weight(key));
+    int status = sr_view_get_any(page->view, key, page->max_revision, &version, err);
+    if (status == SR_OK && version.mod_revision >= page->min_revision) {
+        status = sr_view_get_any(page->view, key, page->min_revision - 1, &version, err);
+        if (status == SR_OK && !version.tombstone) {
+            page->min_revision = version.mod_revision;
+        }
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 /* Lists the versions of @key from @revision, which may be FROM_START, or 0 if none is left.
  * SR_AGAIN: the page is full. */
 static int list_key(struct page *page, struct sr_bytes key, int64_t revision, struct sr_err *err)
@@ -282,6 +324,7 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
     }
     int64_t lowest;
     SR_TRY(find_lowest(page, key, &lowest, err));
+    SR_TRY(find_min_revision(page, key, err));
     int status = page->request->oldest_first ? list_oldest_first(page, key, revision, lowest, err)
                                              : list_newest_first(page, key, revision, lowest, err);
     return status == SR_NOT_FOUND ? SR_OK : status;
@@ -309,6 +352,10 @@ static int list_keys(struct page *page, const struct sr_interval *interval,
             return SR_OK;
         }
         SR_TRY(status);
+        /* The scan has found the key's newest version, so an unchanged key needs no lookup. */
+        if (version.mod_revision < page->request->min_revision) {
+            continue;
+        }
         SR_TRY(list_key(page, key, FROM_START, err));
         /* The searches cost work even for a key that has no version within the bounds. */
         if (page->work.left == 0) {
@@ -348,22 +395,21 @@ static int select_versions(struct page *page, struct sr_err *err)
     sr_put_u64(page->selection + 8, (uint64_t)request->max_revision);
     sr_put_u64(page->selection + 16, request->min_time_ms);
     sr_put_u64(page->selection + 24, request->max_time_ms);
-    page->selection[32] = request->oldest_first != 0;
+    page->selection[32] =
+        (uint8_t)((request->oldest_first ? 1 : 0) | (request->with_previous ? 2 : 0));
     return SR_OK;
 }
 
 int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_view *view,
-                     bool shows_authors, struct sr_buf *body, struct sr_err *err)
+                     struct sr_buf *body, struct sr_err *err)
 {
     struct sr_interval interval = {sr_bytes_from(request->key), sr_bytes_from(request->range_end)};
     struct sr_reader token = sr_reader_of(request->page_token.data, request->page_token.len);
     bool resumes = request->page_token.len > 0;
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
-    SR_AUTO(sr_authors_close) struct sr_authors authors = {0};
     struct page page = {.request = request,
                         .retention = retention,
                         .view = view,
-                        .authors = shows_authors ? &authors : NULL,
                         .body = body,
                         .work = {.left = PAGE_WORK},
                         .left = request->limit > 0 ? request->limit : DEFAULT_LIMIT,

@@ -14,8 +14,7 @@
 
 /* Reads one page on the thread of @view, and appends the packed HistoryResponse, without its
  * header, to @body. The header is left to the caller, which knows the Raft term. The caller
- * authorizes the request's interval. It sets @shows_authors if its client may also see who wrote
- * each version, which is read from the audit log.
+ * authorizes the request's interval.
  *
  * So that it does not block the thread, the page ends early when its work exceeds a few batches of
  * a range. It can then even be empty, and only a missing token marks the end. The token holds all
@@ -33,6 +32,10 @@
  * Any other error means that the store has failed, or that a value cannot be decoded. Discard @body
  * after any error. */
 int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_view *view,
-                     bool shows_authors, struct sr_buf *body, struct sr_err *err);
+                     struct sr_buf *body, struct sr_err *err);
+
+/* Appends the fields author, on_behalf_of, and purpose of a Version message to @body. @author is
+ * packed, as sr_view_author and struct sr_events return it. */
+void sr_versions_append_author(struct sr_buf *body, struct sr_bytes author);
 
 #endif

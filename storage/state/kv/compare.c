@@ -15,7 +15,9 @@
 #include "storage/state/kv/compare.h"
 
 #include "proto/message.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/range/range.h"
 
 static int order_of(int64_t a, int64_t b)
@@ -158,6 +160,29 @@ static int holds_in_interval(const Etcdserverpb__Compare *compare,
     return SR_OK;
 }
 
+/* Finds the tombstone of @key, which is not live at @revision. A client that writes a deleted
+ * record again compares with it, or it could revive one that was erased or purged since it was
+ * read. SR_NOT_FOUND: the history does not show one. That includes a compacted tombstone, which
+ * only some members still store. */
+static int find_deletion(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                         struct sr_work *work, struct sr_version *ret, struct sr_err *err)
+{
+    if (sr_key_is_internal(key) || sr_view_hides(view, key) != NULL) {
+        return SR_NOT_FOUND;
+    }
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    int64_t compacted = sr_view_compact_revision(view);
+    SR_TRY(sr_view_get_any(view, key, revision, ret, err));
+    SR_TRY(sr_key_compact_revision(view, retention, key, &compacted, err));
+    if (!ret->tombstone || ret->mod_revision <= compacted) {
+        return SR_NOT_FOUND;
+    }
+    /* A tombstone is not encrypted, so only the version before it shows an erasure. */
+    struct sr_version deleted = {0};
+    SR_TRY(sr_view_get_any(view, key, ret->mod_revision - 1, &deleted, err));
+    return sr_view_check_erased(view, key, &deleted, deleted.mod_revision, work, err);
+}
+
 static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compares *at,
                          struct sr_view *view, int64_t revision, struct sr_work *work,
                          bool *ret_holds, struct sr_err *err)
@@ -177,6 +202,10 @@ static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compare
     int status = SR_NOT_FOUND;
     if (interval.end.size == 0) {
         status = sr_range_get(view, interval.begin, revision, &version, err);
+        if (status == SR_NOT_FOUND && compare->with_deletion &&
+            compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD) {
+            status = find_deletion(view, interval.begin, revision, work, &version, err);
+        }
     }
     /* A missing key is not charged, so only the limits on the request's size and operations bound
      * the number of these lookups. */

@@ -30,12 +30,12 @@
 #define DELETE_BATCH_KEYS 256
 
 /* Counts the space that a compaction will free, for the account of the command's caller. A key
- * whose history is retained frees none. */
-static void note_obsolete(struct sr_change *change, struct sr_bytes key, size_t value_size)
+ * whose history is retained frees none. @size is that of the version's value and author. */
+static void note_obsolete(struct sr_change *change, struct sr_bytes key, size_t size)
 {
     const struct sr_system_record *policy = change->store->system_records[SR_SYSTEM_POLICY];
     if (change->cost != NULL && sr_retained_from(sr_retention_in(policy), key) == SR_NOT_RETAINED) {
-        change->cost->obsolete_bytes += sr_share_version_bytes(key.size, value_size);
+        change->cost->obsolete_bytes += sr_share_version_bytes(key.size, size);
     }
 }
 
@@ -49,6 +49,9 @@ static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_b
     version.mod_revision = change->base_revision + 1;
     version.sub = change->events;
     version.value_size = (uint32_t)value.size;
+    /* An internal key has no history that a client could list, and may outlive an erasure. */
+    struct sr_bytes author = sr_key_is_internal(key) ? (struct sr_bytes){0} : change->author;
+    version.author_size = (uint16_t)author.size;
     /* The time comes from the log entry, so that all members store the same one. The timeline keeps
      * it from decreasing, because reads of the past bisect these times. */
     version.time_ms =
@@ -61,12 +64,12 @@ static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_b
     if (version.create_revision == 0 && !version.tombstone) {
         version.create_revision = version.mod_revision;
     }
-    sr_writer_add(change->store, key, value, &version);
+    sr_writer_add(change->store, key, value, author, &version);
     /* The first call makes the flush delete the key's row for its old lease. The second updates the
      * totals in memory, from which apply knows the cost of revoking each lease. */
     sr_writer_detach(change->store, lease_before);
     sr_lease_move_key(change->store, key, lease_before, version.lease);
-    sr_statehash_event(change->hash, key, value, &version);
+    sr_statehash_event(change->hash, key, value, author, &version);
     change->events++;
 }
 
@@ -164,7 +167,7 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
     }
     add_event(change, key, value, version, old.lease);
     if (exists) {
-        note_obsolete(change, key, old.value_size);
+        note_obsolete(change, key, old.value_size + old.author_size);
     }
     sr_count(&change->store->metrics.puts, 1);
     return request->blob != NULL ? refer_to_blob(change, request, err) : SR_OK;
@@ -228,8 +231,8 @@ static int add_tombstone(struct sr_change *change, struct sr_bytes key,
 {
     add_event(change, key, (struct sr_bytes){NULL, 0}, (struct sr_version){.tombstone = true},
               old->lease);
-    note_obsolete(change, key, old->value_size);
-    note_obsolete(change, key, 0); /* the tombstone */
+    note_obsolete(change, key, old->value_size + old->author_size);
+    note_obsolete(change, key, change->author.size); /* the tombstone */
     sr_count(&change->store->metrics.deletes, 1);
     /* A removal cannot violate an index, so it is done here for every kind of delete. An index can
      * reject a put, so the caller of a put handles those entries. */

@@ -78,10 +78,10 @@ def test_the_end_user_is_recorded_next_to_the_caller(cluster):
     assert 'on_behalf_of="dr ""x"" purpose=y" purpose="direct-care"' in text
     assert "direct-care" in cluster.strongroom("audit", "report", "--record", KEY, client="root", check=False).stdout
 
-    # Only a reader of the audit log sees authors in the history.
-    for client, expected in (("root", STATED[1]), ("app", None)):
+    # The history shows its authors also to a user who may not read the audit log.
+    for client in "root", "app":
         change = json.loads(cluster.strongroom("history", KEY, "--json", client=client).stdout)
-        assert change.get("on_behalf_of") == expected and ("author" in change) == (client == "root")
+        assert (change["author"], change["on_behalf_of"]) == ("app", STATED[1])
     assert search(cluster, "--key", KEY, "--operation", "history")
 
     put = messages.PutRequest(key=b"p/traced", value=b"1")

@@ -206,8 +206,8 @@ def moved(tmp_path_factory):
         yield site
 
 
-def test_a_deletion_without_effect_does_not_replace_a_moved_author(moved):
-    assert [one.get("author") or None for one in cli_json(moved.cluster, "history", "person/1/a")] == [None]
+def test_a_version_keeps_its_author_after_its_entry_has_moved(moved):
+    assert [one["author"] for one in cli_json(moved.cluster, "history", "person/1/a")] == ["app"]
 
 
 def test_a_follower_skips_moved_entries_only_on_request(moved, tmp_path):

@@ -19,7 +19,7 @@ static uint64_t listed_history(struct sr_view *view)
     do {
         SR_AUTO(sr_buf_close) struct sr_buf body = {0};
         struct sr_err err;
-        sr_check(sr_versions_list(&request, view, false, &body, &err) == SR_OK);
+        sr_check(sr_versions_list(&request, view, &body, &err) == SR_OK);
         strongroom__v1__history_response__free_unpacked(page, NULL);
         page = strongroom__v1__history_response__unpack(NULL, body.size, body.data);
         for (size_t i = 0; i < page->n_versions; i++) {

@@ -151,7 +151,8 @@ static inline void fixture_change(struct fixture *fixture, uint32_t sub, struct 
         version.lease = revision * 3;
         version.value_size = (uint32_t)value->size;
     }
-    sr_writer_add(store, key, value != NULL ? *value : (struct sr_bytes){0}, &version);
+    sr_writer_add(store, key, value != NULL ? *value : (struct sr_bytes){0}, (struct sr_bytes){0},
+                  &version);
 }
 
 /* Publishes the pending revision. */

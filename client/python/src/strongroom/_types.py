@@ -43,7 +43,7 @@ class Event(NamedTuple):
 
 
 class Change(NamedTuple):
-    """One version in the history of a key. The last three fields come from the audit log, and may be empty."""
+    """One version in the history of a key. The last three fields describe the call that wrote it, and may be empty."""
     record: Record
     deleted: bool
     time: datetime.datetime

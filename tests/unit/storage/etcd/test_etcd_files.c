@@ -162,6 +162,7 @@ static void a_lease_with_too_many_keys_is_rejected(void **state)
         sr_put_u32(key, i);
         sr_writer_add(
             source.store, (struct sr_bytes){key, sizeof(key)}, (struct sr_bytes){key, 0},
+            (struct sr_bytes){0},
             &(struct sr_version){
                 .create_revision = 2, .mod_revision = 2, .version = 1, .sub = i, .lease = 7});
     }

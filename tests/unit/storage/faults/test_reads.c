@@ -88,7 +88,7 @@ static int read_history(struct sr_view *view, struct sr_buf *out, struct sr_err 
     request.key = data_of("l");
     request.range_end = data_of("m");
     request.with_values = true;
-    return sr_versions_list(&request, view, true, out, err);
+    return sr_versions_list(&request, view, out, err);
 }
 
 static int read_revision_at(struct sr_view *view, struct sr_buf *out, struct sr_err *err)

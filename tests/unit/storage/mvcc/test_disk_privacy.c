@@ -74,7 +74,8 @@ static void short_values_have_one_size_in_the_database(void **state)
         /* Without a lease: the header's size depends on the lease ID. */
         int64_t revision = fixture.store->apply.revision + 1;
         struct sr_version version = {revision, revision, 1, .value_size = size};
-        sr_writer_add(fixture.store, sr_bytes_of(key), (struct sr_bytes){zeros, size}, &version);
+        sr_writer_add(fixture.store, sr_bytes_of(key), (struct sr_bytes){zeros, size},
+                      (struct sr_bytes){0}, &version);
         fixture_publish(&fixture);
     }
     fixture_flush(&fixture);

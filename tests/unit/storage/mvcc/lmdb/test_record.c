@@ -7,6 +7,7 @@
 
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/lmdb/record.h"
+#include "storage/mvcc/version_author.h"
 
 static void assert_same(const struct sr_version *a, const struct sr_version *b)
 {
@@ -18,7 +19,7 @@ static void assert_same(const struct sr_version *a, const struct sr_version *b)
 
 static void check_header(struct sr_version version)
 {
-    uint8_t bytes[SR_ANY_HEADER_BYTES + 1] = {0};
+    uint8_t bytes[SR_ANY_HEADER_BYTES + 1 + SR_VERSION_AUTHOR_BYTES_MAX] = {0};
     struct sr_version got = {.mod_revision = version.mod_revision};
     struct sr_bytes packed = {bytes, sr_header_pack_index(bytes, &version)};
 
@@ -30,7 +31,8 @@ static void check_header(struct sr_version version)
                          other.size == packed.size ? SR_OK : SR_CORRUPT);
     }
     version.value_size = 1;
-    packed.size = 1 + sr_header_pack_record(bytes + 1, &version);
+    packed.size = version.value_size + version.author_size;
+    packed.size += sr_header_pack_record(bytes + packed.size, &version);
     got = (struct sr_version){.mod_revision = version.mod_revision, .sub = version.sub};
     assert_int_equal(sr_header_unpack_record(packed, &got, NULL), SR_OK);
     assert_same(&got, &version);
@@ -41,12 +43,12 @@ static void extreme_header_values_round_trip(void **state)
     static const struct sr_version versions[] = {
         {.create_revision = 2, .mod_revision = 2, .version = 1},
         {.mod_revision = INT64_MAX, .tombstone = true},
-        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 4, 0, false, false, UINT64_MAX},
-        {1, 129, 64, INT64_MIN, 128, 16384, 0, false, false, 0},
-        {2, 2, 1, 0, 0, 34, 0, false, true, 1800000000000},
-        {2, 2, 1, 0, 0, 34, 4096, false, true, 1800000000000},
+        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 8, 0, false, false, 0, UINT64_MAX},
+        {1, 129, 64, INT64_MIN, 128, 16384, 0, false, false, 0, 0},
+        {2, 2, 1, 0, 0, 34, 0, false, true, 0, 1800000000000},
+        {2, 2, 1, 0, 0, 34, 4096, false, true, 0, 1800000000000},
         {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, 1, SR_REQUEST_BYTES_CEILING, false, false,
-         UINT64_MAX},
+         SR_VERSION_AUTHOR_BYTES_MAX, UINT64_MAX},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
@@ -68,7 +70,7 @@ static void add_keys(struct fixture *fixture, int count, int key_bytes, uint64_t
                        (unsigned long long)(seed != NULL ? fixture_random(seed)
                                                          : 1000000u + (uint64_t)revision));
         sr_writer_add(fixture->store, sr_bytes_of(key), (struct sr_bytes){value, sizeof(value)},
-                      &version);
+                      (struct sr_bytes){0}, &version);
         fixture_publish(fixture);
     }
     fixture_flush(fixture);

@@ -26,7 +26,7 @@ static void add(struct sr_memtable *memtable, const char *key, int64_t revision,
         .value_size = (uint32_t)strlen(value),
     };
 
-    sr_memtable_add(memtable, sr_bytes_of(key), sr_bytes_of(value), &version);
+    sr_memtable_add(memtable, sr_bytes_of(key), sr_bytes_of(value), (struct sr_bytes){0}, &version);
 }
 
 /* Names and revisions of all versions, from @key on. */
@@ -253,7 +253,7 @@ static void takes_empty_and_large_values(void **state)
     memset(large, 'L', version.value_size);
     add(memtable, "a", 2, 0, "");
     sr_memtable_add(memtable, sr_bytes_of("large"), (struct sr_bytes){large, version.value_size},
-                    &version);
+                    (struct sr_bytes){0}, &version);
     add(memtable, "z", 4, 0, "after");
     entry = sr_memtable_get(memtable, sr_bytes_of("large"), 3);
     assert_non_null(entry);

@@ -2,7 +2,11 @@
  *
  * Tests commit times, the search by time, and the list of a key's versions.
  */
+#include "proto/attribution.h"
 #include "proto/rejection.h"
+#include "storage/mvcc/events.h"
+#include "storage/mvcc/version_author.h"
+#include "storage/state/core/context.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
@@ -38,7 +42,7 @@ static enum sr_api_error read_page(struct fixture *fixture,
     struct sr_buf body = {0};
     struct sr_err err = {0};
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    int status = sr_versions_list(request, view, false, &body, &err);
+    int status = sr_versions_list(request, view, &body, &err);
     sr_view_close(view);
     fixture_ok(sr_ignore_rejection(status), &err);
     struct sr_buf kept = {.data = commands_alloc(body.size + 1), .size = body.size};
@@ -401,6 +405,91 @@ static void test_a_key_beyond_the_limit_has_no_versions(void **state)
     assert_int_equal(page->n_versions, 1);
 }
 
+static Strongroom__Command *for_end_user(Strongroom__Command *command, const char *end_user)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    assert_true(sr_attribution_add(&packed, SR_ON_BEHALF_OF, sr_bytes_of(end_user)));
+    command->actor = sr_unconst("app");
+    command->attribution = (ProtobufCBinaryData){
+        packed.size, memcpy(commands_alloc(packed.size), packed.data, packed.size)};
+    return command;
+}
+
+/* Checks the end users of all events that have an author, each followed by a space. */
+static void assert_end_users(struct fixture *fixture, const char *expected)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf found = {0};
+    struct sr_events events;
+    struct sr_err err = {0};
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    sr_events_open(&events, view, 1, 0, NULL);
+    while (sr_events_next(&events, &(struct sr_work){SIZE_MAX}, &err) == SR_OK) {
+        struct sr_bytes end_user = sr_version_author_unpack(events.author).on_behalf_of;
+        sr_buf_append(&found, end_user.data, end_user.size);
+        sr_buf_append_text(&found, end_user.size > 0 ? " " : "");
+    }
+    sr_events_close(&events);
+    sr_buf_append_u8(&found, 0);
+    assert_string_equal((char *)found.data, expected);
+}
+
+static void test_only_the_writes_of_clients_have_authors(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, grant(7, 60));
+    applied_at(fixture, for_end_user(put_text("p/1/a", "v"), "ada"), 10);
+    applied_at(fixture, for_end_user(under_lease(put_text("lock", ""), 7), "bob"), 11);
+    applied(fixture, for_end_user(revoke_lease(7), "cy"));
+    applied(fixture, for_end_user(hide("p/1/"), "ada"));
+    assert_end_users(fixture, "ada bob cy ");
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    assert_end_users(fixture, "ada bob cy ");
+    expire_grace_periods(fixture);
+    int64_t erased = applied(fixture, for_end_user(destroy("p/1/"), "ada"));
+    applied(fixture, compact(erased));
+    fixture_flush(fixture);
+    fixture_finish_compaction(fixture);
+    assert_end_users(fixture, "");
+}
+
+/* Returns the cost of deleting the first @count letters after @prefix, on behalf of @end_user. */
+static size_t cost_of_deleting(struct fixture *fixture, char prefix, int count,
+                               const char *end_user)
+{
+    for (int i = 0; i < count; i++) {
+        applied(fixture, put_text((char[]){prefix, (char)('a' + i), 0}, "v"));
+    }
+    applied(
+        fixture,
+        for_end_user(del(delete_request((char[]){prefix, 0}, (char[]){prefix, '~', 0})), end_user));
+    return fixture->store->apply_context->entry_cost;
+}
+
+static void test_each_tombstone_is_charged_for_a_long_author(void **state)
+{
+    char end_user[SR_ATTRIBUTION_BYTES_MAX + 1] = {0};
+    memset(end_user, 'x', SR_ATTRIBUTION_BYTES_MAX);
+    size_t usual = cost_of_deleting(*state, 'a', 20, "ada");
+    assert_int_equal(cost_of_deleting(*state, 'b', 20, end_user), usual + 40);
+}
+
+static void test_the_previous_value_is_listed_only_for_changed_keys(void **state)
+{
+    struct fixture *fixture = *state;
+    applied_at(fixture, put_text("a", "1"), 10);
+    applied_at(fixture, put_text("a", "2"), 11);
+    applied_at(fixture, put_text("b", "1"), 12);
+    int64_t first = applied_at(fixture, put_text("c", "1"), 13);
+    applied_at(fixture, del(delete_request("a", "")), 14);
+    Strongroom__V1__HistoryRequest request = WITHIN(.min_revision = first, .with_previous = true);
+    assert_string_equal(history_within(fixture, request, "a", "z", 1), "-a@14 a=2@11 c=1@13 ");
+    assert_string_equal(history_within(fixture, request, "b", "", 1), "");
+    request.oldest_first = true;
+    assert_string_equal(history_within(fixture, request, "a", "z", 1), "a=2@11 -a@14 c=1@13 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -413,6 +502,9 @@ int main(void)
         subjects_test(test_searches_that_find_nothing_end_a_page),
         subjects_test(test_a_range_of_many_hidden_keys_is_listed_in_batches),
         subjects_test(test_nothing_of_a_hidden_or_erased_subject_is_listed),
+        subjects_test(test_only_the_writes_of_clients_have_authors),
+        subjects_test(test_each_tombstone_is_charged_for_a_long_author),
+        subjects_test(test_the_previous_value_is_listed_only_for_changed_keys),
         cmocka_unit_test(test_a_fifth_restore_compacts_up_to_the_first),
         subjects_test(test_a_key_beyond_the_limit_has_no_versions),
     };

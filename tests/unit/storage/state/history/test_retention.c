@@ -47,7 +47,7 @@ static const Strongroom__V1__HistoryResponse *history(struct fixture *fixture, c
     request.key = data_of(key);
     request.with_values = true;
     OK(sr_view_open(fixture->store, &view, &failure));
-    OK(sr_versions_list(&request, view, false, &body, &failure));
+    OK(sr_versions_list(&request, view, &body, &failure));
     return unpack_response(&body, &strongroom__v1__history_response__descriptor);
 }
 
