@@ -334,6 +334,9 @@ class Strongroom(Cluster):
         if i == NEW:
             settings["cluster.join"] = f"{{peers: ['{self.address(1, PEER)}'], token_file: '{etc}/token'}}"
         for key, value in settings.items():
+            if "." not in key:
+                text += f"{key}: {value}\n"
+                continue
             section, name = key.split(".")
             text += "" if f"\n{section}:\n" in text else f"{section}:\n"
             text = text.replace(f"\n{section}:\n", f"\n{section}:\n  {name}: {value}\n")

@@ -58,10 +58,11 @@ def new_value(size):
 
 
 class Postgres(Cluster):
-    """Node 1 is the primary. The constructor fails if the programs cannot run."""
+    """Node 1 is the primary, and any other @voters are standbys. The constructor fails if the programs cannot run."""
 
-    def __init__(self, *arguments, programs):
+    def __init__(self, *arguments, programs, voters):
         super().__init__(*arguments)
+        self.voters = voters
         self.programs = programs or pathlib.Path(run("pg_config", "--bindir").strip())
         # The server does not run as root.
         self.wrapper = ["unshare", "--map-user=65534", "--map-group=65534"] if os.geteuid() == 0 else []
@@ -85,6 +86,8 @@ class Postgres(Cluster):
         settings = {**SETTINGS, "listen_addresses": host, "port": port, "ssl_ca_file": tls / "ca.crt",
                     "ssl_cert_file": tls / "node.crt", "ssl_key_file": tls / "node.key",
                     "primary_conninfo": self.connection(f"n{i}")}
+        if len(self.voters) == 1:
+            del settings["synchronous_standby_names"]
         return [*self.wrapper, self.programs / "postgres", "-D", self.data(i),
                 *(f"--{name}={value}" for name, value in settings.items())]
 
@@ -102,7 +105,7 @@ class Postgres(Cluster):
 
     def wait_until_serving(self, nodes=None):
         query = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND state = 'streaming'"
-        self.retry(lambda: require(self.sql(query) == "2", "a standby is missing"), 0.2)
+        self.retry(lambda: require(self.sql(query) == str(len(self.voters) - 1), "a standby is missing"), 0.2)
 
     def signal(self, number):
         super().signal(number)

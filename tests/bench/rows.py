@@ -14,6 +14,7 @@ import statistics
 import time
 import typing
 
+from bulk import NODE_MIB, export, revert
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 from python_clients import python_calls
 from record_size import record_bytes
@@ -26,13 +27,14 @@ RECORD = 2 * KB
 # The options of each group's clusters.
 GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
           "indexes": {"subjects": True, "backups": "scheduled"}, "blobs": {},
+          "bulk": {"subjects": True, "voters": (1,), "settings": {"memory_limit_bytes": NODE_MIB * MB}},
           "audit": {"subjects": True, "voters": (1,)},
           "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},
           "small": {}, "python": {}, "shares": {},
           "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
 SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
-OWN_TABLES = {"indexes": "PostgreSQL", "blobs": "before"}  # and what each of these groups is compared with
+OWN_TABLES = {"indexes": "PostgreSQL", "bulk": "PostgreSQL", "blobs": "before"}  # and what each of these groups is compared with
 NOT_IN_ETCD = {"get-at", "shares"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
@@ -381,6 +383,8 @@ ROWS = {
        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
     "blob-put": row("blobs", "blob upload, 1 client", "MiB/s", blobs, verb="put"),
     "blob-get": row("blobs", "blob download, 1 client", "MiB/s", blobs, verb="get"),
+    "export": row("bulk", "export of 1 million records", "/s", export, once=True),
+    "revert": row("bulk", "revert of 100,000 of them", "/s", revert, once=True),
     "erase-10k": row("erasure", "written for one erasure, 10,000 subjects", "MB", erasure_bytes, subjects=10_000),
     "erase-1m": row("erasure", "written for one erasure, 1 million subjects", "MB", erasure_bytes, subjects=10 ** 6),
     "erase-p99": row("erasure", "p99 of other calls during one erasure per second, 1 million subjects", "times normal",
